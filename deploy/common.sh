@@ -180,8 +180,17 @@ containers() { docker ps --quiet --filter "$of_stack" --filter health=healthy; }
 # Prints the container of a manager, such as manager-a-1.
 container_of() { docker ps --quiet --filter "name=^${stack}_${1%-*}\.${1##*-}\."; }
 
-# Prints the one of them that has run longest. A newer one may not belong to the cluster yet.
-oldest_container() { containers | tail -n 1; }
+# Prints the one of them that has run longest, if possible without a fence. A newer one may not belong to the
+# cluster yet.
+oldest_container() {
+  local container
+  for container in $(containers | tac); do
+    [[ $(docker exec "$container" /telegraph-manager health 2>&1) != *'is fenced'* ]] || continue
+    echo "$container"
+    return
+  done
+  containers | tail -n 1
+}
 
 # Whether a person has typed the command, and can be asked before a step that cannot be undone.
 is_attended() { [[ $- == *i* && -t 0 && -t 1 && -t 2 ]]; }

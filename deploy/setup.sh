@@ -122,7 +122,8 @@ check_for_lost_data() {
   health=$(telegraph-manager health --config "$config" 2>&1) || true
   [[ $health != *'holds backups'* ]] || fail "the manager has backups but no data, and waits for a restore:
 $health
-Stop it with 'systemctl stop telegraph-manager', restore with '--config $config', and run this command again"
+Stop it with 'systemctl stop telegraph-manager', empty its data directory, restore with '--config $config',
+and run this command again"
 }
 
 start_services() {

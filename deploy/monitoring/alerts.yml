@@ -74,7 +74,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has other accounts than the leader or the majority."
-          runbook: "\"A disk or volume is lost\": give the manager that is fenced an empty directory"
+          runbook: "\"The data of managers differs\""
       - alert: SnapshotUnreadable
         expr: raft_snapshot_unreadable == 1
         labels: {severity: warning}

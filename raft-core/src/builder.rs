@@ -161,9 +161,24 @@ impl NodeBuilder {
         self
     }
 
+    /// Lets a new cluster begin with the rules of 0.1.1, which that release can then join and open,
+    /// until [`Node::finish_upgrade`]. Give it to all founders.
+    pub fn keep_old_rules(mut self, keep: bool) -> NodeBuilder {
+        self.options.keep_old_rules = keep;
+        self
+    }
+
+    /// Lets the terms of a new cluster begin at the Unix time in milliseconds, as those of a
+    /// restored one do, so that it shares no position with an earlier installation
+    /// ([`Node::is_foreign_position`]). Give it to all founders.
+    pub fn terms_from_clock(mut self, from_clock: bool) -> NodeBuilder {
+        self.options.terms_from_clock = from_clock;
+        self
+    }
+
     /// Lifts this node's [fence](crate::guide::operations#diverged-replicas), and lets it take no
-    /// new one while it runs. **A replica that differs from the others then gives wrong answers, and
-    /// can pass its state on to new members.**
+    /// new one while it runs. **A replica that differs from the others then gives wrong answers,
+    /// and can pass its state on to new members.**
     pub fn no_fence(mut self, no_fence: bool) -> NodeBuilder {
         self.options.no_fence = no_fence;
         self

@@ -3,8 +3,10 @@
 pub use raft_core_rpc::packer::Packer;
 pub use raft_core_types::id::{InvalidId, SessionId};
 pub use raft_core_types::key::IdempotencyKey;
+pub use raft_core_types::request::{KeyedAnswer, KeyedRequest};
 pub use raft_core_types::{codec, schema};
 
+pub use crate::node::key_limits::KeyLimits;
 pub use crate::node::session::Session;
 pub use crate::reads::subscription::Subscription;
 pub use crate::typed::handle::Handle;
@@ -18,6 +20,7 @@ pub use crate::types::applied_command::AppliedCommand;
 pub mod support {
     pub use crate::consensus::apply::recovery::applied_in;
     pub use crate::runtime::applying::outside_apply;
+    pub use crate::typed::adapter::types_of;
     pub use crate::typed::queries::answer_with;
     pub use crate::types::typed_support::{ConcurrentQueries, TypedSupport};
 }

@@ -68,7 +68,8 @@ pub struct Config {
     /// which it no longer reports itself as leader. At least twice `election_timeout_max`; default
     /// 700 ms.
     pub quorum_loss_probe_interval: Duration,
-    /// Timeout for opening a connection, including the TLS handshake; default 1 s.
+    /// Timeout for opening a connection, including the TLS handshake; default 1 s. On the
+    /// connection for entries and snapshots, the handshake gets a few seconds more.
     pub connect_timeout: Duration,
     /// Maximum number of authenticated connections from members and clients; default 4,096. At the
     /// limit, a new connection replaces the one that has been silent longest. The node lowers the

@@ -44,6 +44,7 @@ pub(crate) mod refusal;
 mod replication;
 mod responder;
 mod runtime;
+mod serving;
 mod settings;
 mod snapshot;
 mod status;
@@ -143,6 +144,7 @@ pub(crate) struct Engine {
     clock: Arc<LogClock>,
     clocks: Arc<MemberClocks>,
     stamps: Arc<StampSignals>,
+    serving: Arc<serving::Serving>,
     quiet_term: Arc<AtomicU64>,
     observer: Observer,
     change_lock: ChangeLock,
@@ -264,6 +266,7 @@ impl Engine {
             clock: parts.clock,
             clocks,
             stamps: Arc::default(),
+            serving: Arc::default(),
             quiet_term,
             observer,
             rebuilds: u64::from(recovered.rebuilt),

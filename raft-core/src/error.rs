@@ -25,6 +25,7 @@ pub use crate::types::membership::{ChangeError, Unsuitable};
 pub(crate) use crate::types::rejection::CallerRejected;
 pub use crate::types::rejection::RejectionReason;
 pub use crate::types::strict_mode::StrictModeError;
+pub use crate::types::upgrade::UpgradeError;
 
 /// Error of starting a node.
 #[derive(Debug, Error)]
@@ -165,8 +166,8 @@ pub enum ReadError {
     /// This replica is [fenced](crate::guide::operations#diverged-replicas).
     #[error(
         "this replica is fenced, because its state differs from that of a majority; use another \
-         node. To rebuild it, replace it by a node with an empty data directory while the others \
-         have a quorum"
+         node. To rebuild it, back it up, and replace it by a node with an empty data directory \
+         while the others have a quorum"
     )]
     Fenced,
 }
@@ -233,7 +234,10 @@ pub enum OperatorError {
     )]
     NoOtherVoter,
     /// The requested successor, or every other voter, has not answered this leader recently.
-    #[error("cannot transfer leadership: no eligible voter has answered recently; retry later")]
+    #[error(
+        "cannot transfer leadership: no eligible voter has answered recently; retry later. A \
+         fenced voter is not eligible"
+    )]
     NoSuccessor,
     /// The members of this node are configured, so it has promised nothing.
     #[error(

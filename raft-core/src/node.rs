@@ -22,7 +22,7 @@ mod disk_at_start;
 pub(crate) mod environment;
 mod formation;
 pub(crate) mod health;
-mod key_limits;
+pub(crate) mod key_limits;
 mod leadership;
 pub(crate) mod leading;
 mod log_time;
@@ -46,6 +46,7 @@ mod stop;
 pub(crate) mod storage;
 mod strict_mode;
 mod support;
+mod upgrade;
 
 #[cfg(test)]
 mod tests;

@@ -13,5 +13,6 @@
 //! `types`.
 
 pub(crate) mod forward;
+pub(crate) mod founding;
 pub(crate) mod proposer;
 pub(crate) mod streams;

@@ -30,4 +30,5 @@ pub(crate) mod status;
 pub(crate) mod strict_mode;
 pub(crate) mod timers;
 pub(crate) mod typed_support;
+pub(crate) mod upgrade;
 pub(crate) mod waiting;

@@ -57,6 +57,11 @@ pub(crate) struct Settings {
     /// With `true`, this manager stays a standby: it forms no cluster, and is never given a vote.
     #[arg(long, env = "TELEGRAPH_NEVER_VOTES", value_name = "BOOLEAN")]
     pub(crate) never_votes: Option<bool>,
+    /// With `true`, this manager serves clients even if its data differs from that of a majority.
+    /// Its answers may then be wrong [default: false].
+    #[arg(long, env = "TELEGRAPH_NO_FENCE", value_name = "BOOLEAN")]
+    #[arg(num_args = 0..=1, default_missing_value = "true")]
+    pub(crate) no_fence: Option<bool>,
     /// DNS name that resolves to all managers. The port is that of --raft-listen unless given, here
     /// and below.
     #[arg(long, env = "TELEGRAPH_DISCOVERY_DNS", value_name = "NAME[:PORT]")]
@@ -245,6 +250,7 @@ impl Settings {
             bootstrap_expect: self.bootstrap_expect.or(other.bootstrap_expect),
             advertise: self.advertise.or(other.advertise),
             client_addresses: or(self.client_addresses, other.client_addresses),
+            no_fence: self.no_fence.or(other.no_fence),
             never_votes: self.never_votes.or(other.never_votes),
             discovery_dns: self.discovery_dns.or(other.discovery_dns),
             discovery_hosts: or(self.discovery_hosts, other.discovery_hosts),

@@ -144,7 +144,7 @@ fn a_well_closed_image_of_an_impossible_state_is_refused() {
     assert!(with(&|pairs| pairs[at(keys::CLOCK)].1.push(0)), "a clock that is too long");
     assert!(with(&|pairs| pairs[session].0[9] ^= 1), "a session under another token");
     assert!(with(&|pairs| pairs[session].1.clear()), "a session of nothing");
-    assert!(with(&|pairs| pairs.retain(|(key, _)| key[0] != keys::ACCOUNT)), "no accounts");
+    assert!(with(&|pairs| pairs.retain(|(key, _)| key[0] != ACCOUNT)), "no accounts");
     assert!(with(&|pairs| {
         let mut twin = decode_session(&pairs[session].1).unwrap();
         twin.token_hash = [1; 32];
@@ -161,7 +161,7 @@ fn a_well_closed_image_of_an_impossible_state_is_refused() {
     }));
     assert!(with(&|pairs| {
         let eve = Person::named("eve");
-        let (_, record) = &pairs[at(keys::ACCOUNT)];
+        let (_, record) = &pairs[at(ACCOUNT)];
         let username = match decode_account_record(record).unwrap() {
             AccountRecord::Account(account) => account.username,
             AccountRecord::Tombstone(tombstone) => tombstone.username,

@@ -14,6 +14,7 @@ use raft_core_types::id::SessionId;
 use raft_core_types::key::IdempotencyKey;
 use raft_core_types::member::ClusterId;
 use raft_core_types::position::Position;
+use raft_core_types::request::KeyedRequest;
 use telegraph_proto::raft;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
@@ -114,7 +115,7 @@ impl Client {
     /// Another command under the same key is not applied: it returns the first command's reply. To
     /// distinguish commands, make them part of the key.
     ///
-    /// By default, a cluster sustains 423 new keys a second, and refuses more with
+    /// By default, a cluster sustains about 430 new keys a second, and refuses more with
     /// [`ProposeError::Overloaded`]. A member raises that with `Node::set_key_limits`.
     pub async fn propose_once(
         &self,
@@ -123,6 +124,18 @@ impl Client {
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
         session::propose_once(self, key.into(), command.into(), timeout).await
+    }
+
+    /// Works like [`propose_once`](Client::propose_once), but fails with
+    /// [`ProposeError::KeyReused`] if the key was used for another request. A cluster from before
+    /// 0.1.2 checks that only for keys that it has received since `Node::finish_upgrade`.
+    pub async fn propose_request(
+        &self,
+        request: KeyedRequest,
+        command: impl Into<Command>,
+        timeout: Duration,
+    ) -> Result<Applied, ProposeError> {
+        session::propose_request(self, request, command.into(), timeout).await
     }
 
     /// Opens a session, in which every command is applied exactly once. The session lasts as long

@@ -116,6 +116,7 @@ pub use raft_core_types::id::{ClusterId, InvalidId, SessionId};
 pub use raft_core_types::key::IdempotencyKey;
 pub use raft_core_types::member::{Member, NodeId};
 pub use raft_core_types::position::Position;
+pub use raft_core_types::request;
 pub use raft_core_types::schema::SchemaChange;
 pub use raft_core_types::stop_reason::StopReason;
 pub use raft_core_types::tls::Tls;

@@ -10,6 +10,7 @@ use raft_core_types::command::Command;
 use raft_core_types::error::CommandError;
 use raft_core_types::id::SessionId;
 use raft_core_types::key::IdempotencyKey;
+use raft_core_types::request::{KeyedAnswer, KeyedRequest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -88,6 +89,24 @@ impl<C: Serialize, R: DeserializeOwned> TypedClient<C, R> {
     ) -> Result<Answer<R>, CommandError> {
         let (command, timeout) = self.form.write(command, timeout).await?;
         self.form.read(self.client.propose_once(key, command, timeout).await)
+    }
+
+    /// Proposes a command once for its key, and refuses another request under that key:
+    /// [`Client::propose_request`].
+    ///
+    /// # Errors
+    ///
+    /// As [`TypedClient::propose`].
+    pub async fn propose_request(
+        &self,
+        request: KeyedRequest,
+        command: &C,
+        timeout: Duration,
+    ) -> Result<KeyedAnswer<R>, CommandError> {
+        let (command, timeout) = self.form.write(command, timeout).await?;
+        let outcome = self.client.propose_request(request, command, timeout).await;
+        let replayed = outcome.as_ref().is_ok_and(|applied| applied.replayed);
+        Ok(KeyedAnswer::new(self.form.read(outcome)?, replayed))
     }
 
     /// Opens a session, in which every command is applied exactly once: [`Client::open_session`].

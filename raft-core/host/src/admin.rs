@@ -4,7 +4,9 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use raft_core::{Config, ReadLevel};
+use raft_core::error::{StrictModeError, UpgradeError};
+use raft_core::membership::NodeId;
+use raft_core::{Config, Node, ReadLevel};
 use raft_core_ops::admin::rivals::Neighbourhood;
 use raft_core_ops::admin::{membership, status};
 use raft_core_ops::backup::stream::{self, Chunks};
@@ -14,12 +16,13 @@ use telegraph_proto::admin::backup_stream_service_server::{
     BackupStreamService, BackupStreamServiceServer,
 };
 use telegraph_proto::admin::clock_service_server::{ClockService, ClockServiceServer};
+use telegraph_proto::admin::upgrade_service_server::{UpgradeService, UpgradeServiceServer};
 use telegraph_proto::admin::{
     AcceptClockRequest, Account, AccountPage, Caller, ChangeAccountRequest, ChangeReply,
     ChangeRequest, ClusterStatus, CompactReply, CompactRequest, DescribeAccountRequest,
-    DescribeClusterRequest, DescribeManagerRequest, Done, Invitation, InviteRequest,
-    ListAccountsRequest, LogFilter, ManagerStatus, ReadBackupRequest, TakeSnapshotReply,
-    TakeSnapshotRequest,
+    DescribeClusterRequest, DescribeManagerRequest, Done, FinishUpgradeRequest, Invitation,
+    InviteRequest, ListAccountsRequest, LogFilter, ManagerStatus, ReadBackupRequest,
+    TakeSnapshotReply, TakeSnapshotRequest,
 };
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
@@ -29,6 +32,9 @@ use crate::replica::Replica;
 
 /// Time in which a quorum should answer, also across an election.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Time for which the switch to strict mode is awaited, which may sort all tables again.
+pub(crate) const SORT_TIMEOUT: Duration = Duration::from_mins(1);
 
 type Answer<T> = Result<Response<T>, Status>;
 
@@ -56,7 +62,11 @@ impl Admin {
         self.replica.get_or_init(|| Arc::clone(replica));
         let owner = Admin { is_for_owner: true, ..self };
         let backups = BackupStreamServiceServer::new(owner.clone());
-        owner.for_nodes().add_service(backups).add_service(ClockServiceServer::new(owner))
+        owner
+            .for_nodes()
+            .add_service(backups)
+            .add_service(UpgradeServiceServer::new(owner.clone()))
+            .add_service(ClockServiceServer::new(owner))
     }
 
     /// Admits the owner, and the member that `caller` names.
@@ -155,6 +165,37 @@ impl BackupStreamService for Admin {
         let node = &self.admit(None)?.node;
         stream::send(node, self.program, QUORUM_TIMEOUT, None).await.map(Response::new)
     }
+}
+
+#[tonic::async_trait]
+impl UpgradeService for Admin {
+    async fn finish_upgrade(&self, _: Request<FinishUpgradeRequest>) -> Answer<Done> {
+        let node = &self.admit(None)?.node;
+        Box::pin(node.finish_upgrade(QUORUM_TIMEOUT)).await.map_err(|error| match error {
+            UpgradeError::Outdated(id) | UpgradeError::Unreachable(id) => about(node, id, error),
+            _ => refused(error),
+        })?;
+        Ok(Response::new(Done {}))
+    }
+
+    async fn enable_strict_mode(&self, _: Request<FinishUpgradeRequest>) -> Answer<Done> {
+        use StrictModeError::{Outdated, Unreachable};
+        let node = &self.admit(None)?.node;
+        Box::pin(node.enable_strict_mode(SORT_TIMEOUT)).await.map_err(|error| match error {
+            Outdated(id) if id == node.status().node_id => {
+                refused("this service keeps its state in memory, and needs no strict mode")
+            }
+            Outdated(id) | Unreachable(id) => about(node, id, error),
+            _ => refused(error),
+        })?;
+        Ok(Response::new(Done {}))
+    }
+}
+
+/// Calls the member in an error by its name, as `status` does.
+fn about(node: &Node, id: NodeId, error: impl ToString) -> Status {
+    let name = node.members().get(id).map_or_else(|| id.to_string(), |it| it.member.name.clone());
+    refused(error.to_string().replacen(&id.to_string(), &name, 1))
 }
 
 #[tonic::async_trait]

@@ -7,6 +7,7 @@ use clap::ArgMatches;
 use futures_util::future::BoxFuture;
 use raft_core::error::StartError;
 use raft_core::{Node, NodeBuilder};
+use raft_core_ops::backup::catalogue::ReadContent;
 use raft_core_ops::program::Program;
 
 use crate::gateway::state::Gateway;
@@ -16,6 +17,8 @@ pub(crate) type MakeRouter<'a> = Box<dyn FnOnce(&Arc<Gateway>) -> Router + Send 
 
 pub(crate) trait Application: Sync {
     fn program(&self) -> Program;
+
+    fn backup_content(&self) -> ReadContent;
 
     /// Adds the application's own flags to `serve`.
     fn add_flags(&self, serve: clap::Command) -> clap::Command;

@@ -4,6 +4,7 @@ mod credentials;
 mod particulars;
 mod sources;
 mod status;
+mod upgrade;
 
 use std::ffi::OsString;
 use std::io::{Write as _, stderr};
@@ -24,6 +25,7 @@ use tracing::Level;
 use crate::application::Application;
 use crate::cli::credentials::{CertsCommand, TokenCommand};
 use crate::cli::particulars::{DestinationArgs, TargetArgs};
+use crate::cli::upgrade::UpgradeCommand;
 use crate::server;
 use crate::settings::{Settings, WrongSettings, switches};
 
@@ -62,6 +64,9 @@ enum Command {
     Member(MemberCommand<TargetArgs>),
     #[command(flatten)]
     Common(commands::Command<TargetArgs, DestinationArgs>),
+    /// Turn on what a newer raft-core offers, once all nodes run it.
+    #[command(subcommand)]
+    Upgrade(UpgradeCommand),
     /// Print the OpenAPI document of the HTTP API.
     Openapi,
 }
@@ -131,8 +136,9 @@ async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Re
             let found = doctor::examine(program, &node, settings.rest_listen()?, &state, 0).await;
             return Ok(doctor::report(&found, json));
         }
-        Command::Member(command) => return command.run(&particulars::of(program)).await,
-        Command::Common(command) => return command.run(&particulars::of(program)).await,
+        Command::Member(command) => return command.run(&particulars::of(application)).await,
+        Command::Common(command) => return command.run(&particulars::of(application)).await,
+        Command::Upgrade(command) => command.run(program).await?,
         Command::Openapi => output::line(&application.document()),
     }
     Ok(ExitCode::SUCCESS)

@@ -1,6 +1,7 @@
 //! The HTTP API: its routes, and who may call each.
 
 pub(crate) mod calls;
+mod canonical;
 mod changes;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;

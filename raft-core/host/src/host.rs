@@ -12,6 +12,7 @@ use futures_util::future::BoxFuture;
 use raft_core::error::StartError;
 use raft_core::query::Queries;
 use raft_core::{Node, NodeBuilder};
+use raft_core_ops::backup::catalogue::ReadContent;
 use raft_core_ops::program::Program;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -20,7 +21,7 @@ use crate::application::{Application, MakeRouter};
 use crate::gateway::calls::{Authorize, Calls, UnknownFields};
 use crate::gateway::openapi::{self, Payloads};
 use crate::gateway::state::Gateway;
-use crate::service::{CommandOf, InMemory, ReplyOf, Service};
+use crate::service::{CommandOf, InMemory, ReplyOf, Service, backup_content};
 use crate::tokens::Caller;
 use crate::{cli, gateway};
 
@@ -181,6 +182,10 @@ fn parsed<F: Args>(all: &ArgMatches) -> F {
 }
 
 impl<S: Service> Application for Parts<S> {
+    fn backup_content(&self) -> ReadContent {
+        backup_content::<S>
+    }
+
     fn program(&self) -> Program {
         Program {
             name: self.name,

@@ -15,6 +15,7 @@ mod application;
 mod cli;
 mod gateway;
 mod host;
+mod key_limits;
 mod logging;
 mod replica;
 mod server;

@@ -3,14 +3,17 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::Node;
+use raft_core::membership::Role;
 use raft_core_ops::admin::{observations, status};
 use raft_core_ops::program::Program;
-use telegraph_proto::admin::{Check, ManagerStatus};
+use telegraph_proto::admin::{Check, KeyFlags, ManagerStatus};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) struct Replica {
     pub(crate) node: Node,
     program: Program,
+    /// The limits of idempotency keys that this node's flags ask for.
+    pub(crate) key_flags: Option<KeyFlags>,
     /// Tells the others that this node stops as soon as they can do without it.
     pub(crate) stop_requested: AtomicBool,
     /// Cancelled once callers should use another node.
@@ -18,14 +21,24 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
-    pub(crate) fn new(node: Node, program: Program) -> Replica {
-        Replica { node, program, stop_requested: false.into(), stopping: CancellationToken::new() }
+    pub(crate) fn new(node: Node, program: Program, key_flags: Option<KeyFlags>) -> Replica {
+        Replica {
+            node,
+            program,
+            key_flags,
+            stop_requested: false.into(),
+            stopping: CancellationToken::new(),
+        }
     }
 
     pub(crate) fn describe(&self) -> ManagerStatus {
         let stop_requested = self.stop_requested.load(Ordering::Relaxed);
+        let mut observations = observations::of(&self.node, self.program);
+        observations.extend(self.unfinished_upgrade());
+        observations.extend(self.other_key_limits());
         ManagerStatus {
-            observations: observations::of(&self.node, self.program),
+            observations,
+            key_flags: self.key_flags,
             ..status::describe(&self.node, self.checks(), stop_requested)
         }
     }
@@ -38,6 +51,38 @@ impl Replica {
     /// Fails with the reasons unless the node passes its checks.
     pub(crate) fn readiness(&self) -> Result<(), String> {
         readiness(&self.checks())
+    }
+
+    /// Returns the limits of idempotency keys that are in force, unless they are the defaults.
+    pub(crate) fn key_limits(&self) -> Option<KeyFlags> {
+        let limits = self.node.key_limits()?;
+        Some(KeyFlags { keys: limits.keys, ttl_seconds: limits.keep_for.as_secs() })
+    }
+
+    fn other_key_limits(&self) -> Option<Check> {
+        let in_force = self.key_limits();
+        let wanted = self.key_flags.filter(|wanted| Some(*wanted) != in_force)?;
+        let in_words = |it: KeyFlags| format!("{} keys for {} s", it.keys, it.ttl_seconds);
+        let detail = format!(
+            "the flags of this node ask for {}, but the cluster has {}; give all nodes the same \
+             --idempotency-keys and --idempotency-ttl",
+            in_words(wanted),
+            in_force.map_or("the defaults".into(), in_words)
+        );
+        Some(Check { name: "keys".into(), is_met: false, detail })
+    }
+
+    fn unfinished_upgrade(&self) -> Option<Check> {
+        // A node that is catching up may not have reached the switch, and neither has a cluster
+        // that is being formed, which has no log time yet.
+        let knows = self.node.status().role == Role::Leader && self.node.log_time().is_some();
+        let detail = format!(
+            "an outage can still let an idempotency key expire. Once all nodes are upgraded for \
+             good, run `{} upgrade finish`",
+            self.program.name
+        );
+        let check = Check { name: "upgrade".into(), is_met: false, detail };
+        (knows && !self.node.is_upgrade_finished()).then_some(check)
     }
 
     fn checks(&self) -> [Check; 4] {

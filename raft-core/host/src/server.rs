@@ -21,25 +21,24 @@ use raft_core_ops::http::client_threads::ClientThreads;
 use raft_core_ops::http::connection::Purpose;
 use raft_core_ops::http::listener::Listener;
 use tokio::task::{JoinSet, block_in_place};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::admin::Admin;
 use crate::application::Application;
 use crate::gateway::state::Gateway;
-use crate::logging;
 use crate::replica::Replica;
 use crate::service::MACHINE_FILES;
-use crate::settings::switches::{NEVER_VOTES, WAIT_FOR_RESTORE};
+use crate::settings::switches::{
+    KEEP_LOG_BYTES, KEEP_REPLY_BYTES, NEVER_VOTES, NO_FENCE, WAIT_FOR_RESTORE,
+};
 use crate::settings::{Settings, WrongSettings, require};
 use crate::tokens::Tokens;
+use crate::{key_limits, logging};
 
 /// Maximum time for the requests in progress at a shutdown, and again for the node to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Time for one attempt to set the limits of idempotency keys, and the pause after a failed one.
-const KEY_LIMITS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What lasts for the whole process, also if the node has to rejoin.
 struct Process<'a> {
@@ -140,15 +139,19 @@ impl<'a> Process<'a> {
         let (program, data_dir) = (application.program(), &config.data_dir);
         let (admin, builder) = (Admin::new(program, config), NodeBuilder::from(config.clone()));
         let builder = builder.leader_priority(settings.node.leader_priority);
-        let builder = builder.keep_log_bytes(settings.keep_log_bytes);
-        let builder = builder.keep_reply_bytes(settings.keep_reply_bytes);
+        let builder = builder.keep_log_bytes(KEEP_LOG_BYTES.size(self.flags).unwrap_or(0));
+        let builder = match KEEP_REPLY_BYTES.size(self.flags) {
+            Some(bytes) => builder.keep_reply_bytes(bytes),
+            None => builder,
+        };
         let builder = builder.never_votes(NEVER_VOTES.is_on(self.flags));
+        let builder = builder.no_fence(NO_FENCE.is_on(self.flags)).terms_from_clock(true);
         let guarded = self.backups.as_ref().filter(|_| WAIT_FOR_RESTORE.is_on(self.flags));
         let builder = wait_for_restore(builder, program, guarded);
         let started = application.start(builder.services(admin.for_nodes()), self.flags);
         let (node, make_router) = started.await?;
         socket::forget_removal(data_dir);
-        let replica = Arc::new(Replica::new(node.clone(), program));
+        let replica = Arc::new(Replica::new(node.clone(), program, key_limits::flags(settings)));
         let gateway = Gateway::new(&replica, &self.tokens, settings, application.document());
 
         let (threads, connections) = (ClientThreads::start()?, TaskTracker::new());
@@ -180,10 +183,7 @@ impl<'a> Process<'a> {
             let report = move |notice: Notice<'_>| report_backup(&gateway, notice);
             tasks.spawn(schedule::run(backups, node.clone(), program.name, report));
         }
-        if let Some(keys) = settings.idempotency_keys {
-            let keep_for = settings.idempotency_ttl.unwrap_or(Duration::from_hours(1));
-            tasks.spawn(set_key_limits(node, keys, keep_for));
-        }
+        tasks.spawn(key_limits::apply_flags(Arc::clone(&replica)));
         let data_dir = data_dir.display();
         tracing::info!(%address, %data_dir, "serving the HTTP API");
         if settings.dev {
@@ -248,17 +248,6 @@ async fn renew_certificate(node: Node, http: Listener) {
             ),
             None => {}
         }
-    }
-}
-
-async fn set_key_limits(node: Node, keys: u32, keep_for: Duration) {
-    while let Err(error) = Box::pin(node.set_key_limits(keys, keep_for, KEY_LIMITS_TIMEOUT)).await {
-        tracing::warn!(
-            %error,
-            "failed to set the limits of idempotency keys; retrying, check that all members are \
-             running if this repeats"
-        );
-        sleep(KEY_LIMITS_TIMEOUT).await;
     }
 }
 

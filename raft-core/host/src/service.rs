@@ -4,10 +4,14 @@ use std::marker::PhantomData;
 use std::ops::Deref;
 
 use futures_util::future::BoxFuture;
+use raft_core::command::schema::Types;
+use raft_core::command::support::types_of;
 use raft_core::command::{Handle, Protocol};
 use raft_core::error::StartError;
+use raft_core::offline::contents::BackupContents;
 use raft_core::query::Queries;
 use raft_core::{NodeBuilder, TypedNode};
+use raft_core_ops::backup::catalogue::Content;
 #[cfg(feature = "tables")]
 use raft_core_redb::{RedbNode, RedbQueries, Store};
 use serde::Serialize;
@@ -35,6 +39,20 @@ pub trait Service: 'static {
 
     /// Starts a member that answers queries.
     fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Self::Node, StartError>>;
+
+    /// Returns the types of the stored data, if they are checked.
+    #[doc(hidden)]
+    fn types() -> Option<Types> {
+        None
+    }
+}
+
+/// Describes a backup for the operator of a service.
+pub(crate) fn backup_content<S: Service>(backup: BackupContents) -> anyhow::Result<Content> {
+    if S::types().is_some_and(|types| !backup.fits(&types)) {
+        return Ok(Content::Foreign("it does not have the types of this program".into()));
+    }
+    Content::of_any_service(backup)
 }
 
 /// A service whose state is in memory.
@@ -49,6 +67,10 @@ impl<M: Queries<Query: Serialize>> Service for InMemory<M> {
 
     fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<TypedNode<M>, StartError>> {
         Box::pin(builder.start_with_queries())
+    }
+
+    fn types() -> Option<Types> {
+        M::CHECKS_TYPES.then(types_of::<M>)
     }
 }
 
@@ -66,5 +88,9 @@ impl<M: RedbQueries<Query: Serialize>> Service for OnDisk<M> {
 
     fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<RedbNode<M>, StartError>> {
         Box::pin(Store::new().with_queries().start(builder))
+    }
+
+    fn types() -> Option<Types> {
+        raft_core::state_machine::OnDiskStateMachine::types(&Store::<M>::new())
     }
 }

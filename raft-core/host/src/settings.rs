@@ -135,14 +135,6 @@ pub(crate) struct Settings {
     #[arg(long, value_name = "NUMBER", default_value_t = 64, help_heading = "Limits")]
     #[arg(value_parser = count)]
     pub(crate) max_feeds: usize,
-    /// Keep at least this much log behind the last snapshot, so that feeds can resume later.
-    #[arg(long, value_name = "SIZE", default_value = "0", help_heading = "Limits")]
-    #[arg(value_parser = size)]
-    pub(crate) keep_log_bytes: u64,
-    /// Disk space for the replies to the commands in the log, which feeds deliver.
-    #[arg(long, value_name = "SIZE", default_value = "256MB", help_heading = "Limits")]
-    #[arg(value_parser = size)]
-    pub(crate) keep_reply_bytes: u64,
     /// Networks in which each address counts as a caller of its own, such as 10.0.0.0/24.
     #[arg(long, value_name = "NETWORK", value_delimiter = ',', help_heading = "Limits")]
     pub(crate) own_network: Vec<OwnNetwork>,
@@ -150,12 +142,12 @@ pub(crate) struct Settings {
     #[arg(long, value_name = "TIME", default_value = "10s", help_heading = "Limits")]
     #[arg(value_parser = duration)]
     pub(crate) request_timeout: Duration,
-    /// Keep this many idempotency keys in a table of their own. This sets the limit of the whole
-    /// cluster, and it stays when the flag is removed.
+    /// Have room for this many idempotency keys. This sets the limit of the whole cluster, which
+    /// stays when the flag is removed, and is set or lowered only when all voters have the flag.
     #[arg(long, value_name = "NUMBER", help_heading = "Limits")]
     #[arg(value_parser = value_parser!(u32).range(1..=1 << 25))]
     pub(crate) idempotency_keys: Option<u32>,
-    /// Time for which that table keeps each key [default: 1h].
+    /// Shortest time for which each of those keys is kept [default: 1h].
     #[arg(long, value_name = "TIME", value_parser = duration, help_heading = "Limits")]
     pub(crate) idempotency_ttl: Option<Duration>,
     /// Directory for scheduled backups. Each node needs its own.
@@ -273,10 +265,6 @@ pub(crate) fn require(holds: bool, otherwise: &str) -> Result<(), WrongSettings>
 pub(crate) fn duration(text: &str) -> Result<Duration, &'static str> {
     let time = raft_core_input::duration(text).filter(|it| *it <= Duration::from_hours(366 * 24));
     time.ok_or("expected a time of up to a year, such as 250ms, 15s, 10min or 30d")
-}
-
-fn size(text: &str) -> Result<u64, &'static str> {
-    raft_core_input::bytes(text).ok_or("expected a size, such as 500MB or 2GB")
 }
 
 fn count(text: &str) -> Result<usize, &'static str> {

@@ -6,6 +6,8 @@
 #[allow(dead_code, reason = "the whole suite uses the rest")]
 #[path = "host/program.rs"]
 mod program;
+#[path = "host/releases.rs"]
+mod releases;
 #[allow(dead_code, reason = "the whole suite uses the rest")]
 #[path = "host/support.rs"]
 mod support;
@@ -61,7 +63,9 @@ async fn a_feed_has_each_command_once_and_says_why_it_ends() {
             Feed::open(after().header("last-event-id", second)).await.next().await.1["command"],
             forged
         );
-        for wrong in ["after=", "after=%ff", "after=T1-I18446744073709551615", "since=T1-I1"] {
+        for wrong in
+            ["after=", "after=%ff", "after=T99999999999999-I18446744073709551615", "since=T1-I1"]
+        {
             refused(node.get(&format!("/v1/changes?{wrong}")), 400, "after").await;
         }
 

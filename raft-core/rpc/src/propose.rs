@@ -70,7 +70,7 @@ pub fn deadline(timeout: Duration) -> Instant {
 pub fn wire_command(command: Command, session: Option<raft::Session>) -> raft::Command {
     // Callers that set no version mean version 1.
     let version = command.version.max(1);
-    raft::Command { version, time_unix_ms: 0, session, payload: command.payload, decodable: None }
+    raft::Command { version, session, payload: command.payload, ..raft::Command::default() }
 }
 
 /// Proposes a command and waits until it is applied. A command that the leader refuses because too

@@ -33,8 +33,16 @@ pub type CallResult = Result<Outcome, NotProcessed>;
 pub fn read_reply(reply: Option<Reply>, bytes: usize, version: u32) -> CallResult {
     let unknown = |detail: &str| ProposeError::Timeout { detail: detail.to_owned() };
     Ok(match reply {
-        Some(Reply::Applied(raft::Applied { position: Some(at), reply, replayed })) => {
-            Ok(Applied::new(Position { term: at.term, index: at.index }, reply, replayed))
+        Some(Reply::Applied(raft::Applied {
+            position: Some(at),
+            reply,
+            replayed,
+            is_same_request,
+        })) => {
+            let position = Position { term: at.term, index: at.index };
+            let mut applied = Applied::new(position, reply, replayed);
+            applied.is_same_request = is_same_request;
+            Ok(applied)
         }
         Some(Reply::NotLeader(hint)) => return Err(NotProcessed::NotLeader(hint)),
         Some(Reply::Refused(refused)) => Err(match refused.reason() {
@@ -64,9 +72,15 @@ pub fn read_reply(reply: Option<Reply>, bytes: usize, version: u32) -> CallResul
 #[must_use]
 pub fn write_reply(answer: Result<Outcome, raft::NotLeader>) -> raft::ProposeReply {
     let result = match answer {
-        Ok(Ok(Applied { position: Position { term, index }, reply, replayed, .. })) => {
+        Ok(Ok(Applied {
+            position: Position { term, index },
+            reply,
+            replayed,
+            is_same_request,
+            ..
+        })) => {
             let position = Some(raft::Position { term, index });
-            Reply::Applied(raft::Applied { position, reply, replayed })
+            Reply::Applied(raft::Applied { position, reply, replayed, is_same_request })
         }
         Ok(Err(error)) => Reply::Refused(refused(&error)),
         Err(hint) => Reply::NotLeader(hint),

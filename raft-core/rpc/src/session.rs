@@ -14,6 +14,7 @@ use raft_core_types::error::ProposeError;
 use raft_core_types::id::SessionId;
 use raft_core_types::key::IdempotencyKey;
 use raft_core_types::limits::SESSION_WINDOW;
+use raft_core_types::request::KeyedRequest;
 use telegraph_proto::raft;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
@@ -87,7 +88,7 @@ pub async fn propose_once<P: Propose>(
     command: Command,
     timeout: Duration,
 ) -> Outcome {
-    propose_keyed(proposer, key, command, timeout, Overload::Wait).await
+    propose_keyed(proposer, key, None, command, timeout, Overload::Wait).await
 }
 
 /// Works like [`propose_once`], but does not retry after [`ProposeError::Overloaded`].
@@ -97,12 +98,39 @@ pub async fn try_propose_once<P: Propose>(
     command: Command,
     timeout: Duration,
 ) -> Outcome {
-    propose_keyed(proposer, key, command, timeout, Overload::Fail).await
+    propose_keyed(proposer, key, None, command, timeout, Overload::Fail).await
+}
+
+/// Works like [`propose_once`], but refuses another request under a used key.
+pub async fn propose_request<P: Propose>(
+    proposer: &P,
+    KeyedRequest { key, hash, .. }: KeyedRequest,
+    command: Command,
+    timeout: Duration,
+) -> Outcome {
+    let applied =
+        propose_keyed(proposer, key, Some(hash), command, timeout, Overload::Wait).await?;
+    match applied.is_same_request {
+        Some(false) => Err(ProposeError::KeyReused { position: applied.position }),
+        _ => Ok(applied),
+    }
+}
+
+/// Works like [`try_propose_once`], and leaves it to the caller to judge `is_same_request`.
+#[doc(hidden)]
+pub async fn try_propose_hashed<P: Propose>(
+    proposer: &P,
+    KeyedRequest { key, hash, .. }: KeyedRequest,
+    command: Command,
+    timeout: Duration,
+) -> Outcome {
+    propose_keyed(proposer, key, Some(hash), command, timeout, Overload::Fail).await
 }
 
 async fn propose_keyed<P: Propose>(
     proposer: &P,
     key: IdempotencyKey,
+    request_hash: Option<u64>,
     command: Command,
     timeout: Duration,
     overload: Overload,
@@ -110,7 +138,10 @@ async fn propose_keyed<P: Propose>(
     let (began, deadline, id) = (Instant::now(), deadline(timeout), key.session_id());
     let keyed = |command, sequence| {
         let mut command = stamped(command, id, sequence, 1);
-        command.session.iter_mut().for_each(|session| session.is_key = true);
+        if let Some(session) = &mut command.session {
+            session.is_key = true;
+            session.request_hash = request_hash;
+        }
         command
     };
     // A leader with a table of keys answers the opening without a log entry.

@@ -91,6 +91,12 @@ const EXPECTED: &[&str] = &[
     "linearizable query",
     "stale query",
     "positioned query",
+    "lost quorum",
+    "paused cluster",
+    "restarted service",
+    "restored service",
+    "new installation",
+    "repeated request",
 ];
 
 /// Seeds of runs that have failed once, each with the reason. Every batch begins with them.

@@ -113,9 +113,23 @@ pub(crate) enum Bug {
     IdleDelays,
     /// The simulation announces a loss, and loses no packet.
     IdleLosses,
+    /// Keys age while no retry can succeed (once here).
+    AgeingOutages,
+    /// Another request under a used key gets the first one's reply (once here).
+    UncheckedRequests,
+    /// A restart loses what the feed needs beside the log (once here).
+    ForgottenReplies,
+    /// A new installation gives out the positions of an earlier one (consul#2621).
+    ReusedTerms,
 }
 
 impl Bug {
+    /// Returns `true` for the bugs that `retries.rs` plants and finds.
+    pub(crate) fn concerns_retries(self) -> bool {
+        use Bug::{AgeingOutages, ForgottenReplies, ReusedTerms, UncheckedRequests};
+        matches!(self, AgeingOutages | UncheckedRequests | ForgottenReplies | ReusedTerms)
+    }
+
     /// Returns words of the violation that the bug stands for. Other failures do not count.
     pub(crate) fn symptom(self) -> &'static str {
         match self {
@@ -164,12 +178,17 @@ impl Bug {
             Bug::IdleResets => "outlives its reset",
             Bug::IdleDelays => "no probe is late",
             Bug::IdleLosses => "no probe is lost",
+            Bug::AgeingOutages => "a retry is applied again",
+            Bug::UncheckedRequests => "another request is not refused",
+            Bug::ForgottenReplies => "the feed",
+            Bug::ReusedTerms => "another history",
         }
     }
 
     /// Returns `false` for runs that do not use the code in which the bug is.
     pub(crate) fn can_show_in(self, plan: Plan) -> bool {
         match self {
+            _ if self.concerns_retries() => true,
             // Some bugs show only within moments, or with the timing of near members.
             _ if !plan.round_trip.is_zero() => false,
             Bug::CachedSessions => plan.accounts,

@@ -36,7 +36,8 @@
 //! history of every run, too (`record.rs`).
 //!
 //! Every second seed then takes a new cluster through months of idle days, outages, restarts and
-//! steps of its clocks (`months.rs`, `leases.rs`).
+//! steps of its clocks (`months.rs`, `leases.rs`). The others check retries, the feed and positions
+//! across outages and restores (`retries.rs`).
 //!
 //! **The same seed gives the same run**, down to the last event, because everything that a node
 //! asks its surroundings for is simulated, and each run has a process of its own.
@@ -69,6 +70,7 @@ mod process;
 mod quorum;
 mod record;
 mod remote;
+mod retries;
 mod run;
 mod services;
 mod serving;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Seek as _};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{env, io, thread};
@@ -10,6 +11,9 @@ use clap::ValueEnum as _;
 use serde::{Deserialize, Serialize};
 
 use crate::bugs::Bug;
+
+/// Variable that passes [`scratch_directory`] on to the process of a run.
+const SCRATCH: &str = "SIM_SCRATCH";
 
 /// Real time after which a run counts as hanging. Most take less than a second.
 const LONGEST: Duration = Duration::from_secs(180);
@@ -28,7 +32,7 @@ pub(crate) struct Run {
 }
 
 /// Result of a run without a violation.
-#[derive(Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[derive(Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct Report {
     /// Seed of the run.
     pub(crate) seed: u64,
@@ -77,6 +81,7 @@ impl Run {
             .args(self.arguments())
             // A run that uses the machine's disk is not simulated, and fails.
             .env("TMPDIR", "/nonexistent")
+            .env(SCRATCH, scratch_directory())
             .env("RUST_BACKTRACE", "0")
             .stdout(Stdio::piped())
             .stderr(words.try_clone().map_err(failed)?)
@@ -97,4 +102,9 @@ impl Run {
             read.map_or_else(failed, |_| why)
         })
     }
+}
+
+/// Returns the place for the real files of the backup tools, which nodes must not use.
+pub(crate) fn scratch_directory() -> PathBuf {
+    env::var_os(SCRATCH).map_or_else(env::temp_dir, PathBuf::from)
 }

@@ -25,7 +25,7 @@ use crate::serving::Serving;
 use crate::taps::Recordings;
 use crate::witness::{Pace, Witness};
 use crate::world::World;
-use crate::{disaster, leaders, months, system};
+use crate::{disaster, leaders, months, retries, system};
 
 /// Number of hosts beside the members: two replace some of them, and the last one runs a copy.
 const RESERVES: u64 = 3;
@@ -56,12 +56,21 @@ pub(crate) fn run(run: Run) -> anyhow::Result<Report> {
 
 fn simulate(run: Run) -> anyhow::Result<Report> {
     simulate_on_this_thread();
+    if run.bug.is_some_and(Bug::concerns_retries) {
+        let mut report = Report { seed: run.seed, ..Report::default() };
+        in_virtual_time(retries::live(&mut report, run.bug))?;
+        return Ok(report);
+    }
+    let has_retries = !run.seed.is_multiple_of(2) && run.bug.is_none();
     let has_months = run.seed.is_multiple_of(2) && run.bug.is_none();
     let longest = Plan::of(run.seed).stretch(LONGEST);
     let mut report =
         in_virtual_time(async { timeout(longest, play(run)).await })?.expect("the run ends")?;
     if has_months {
         in_virtual_time(months::live(&mut report))?;
+    }
+    if has_retries {
+        in_virtual_time(retries::live(&mut report, None))?;
     }
     Ok(report)
 }
@@ -176,6 +185,8 @@ fn world(seed: u64, bug: Option<Bug>) -> World {
     let witness = Witness::new(size + RESERVES, Pace::Prompt);
     let witness = witness.with_bug(bug.and_then(Bug::of_the_log));
     let hosts = Cluster::of(size).reserves(RESERVES).seed(seed).log(LogKind::Simulated);
+    // Under the rules of 0.1.1, which existing clusters still have, keys are sessions.
+    let hosts = hosts.keep_old_rules(seed.is_multiple_of(5) || bug == Some(Bug::ForgottenSessions));
     let (watch, taps) = (witness.watch(), recordings.clone());
     let hosts = hosts.timeout(plan.stretch(LONGEST) / 2).environment(move |id, environment| {
         watch(id, environment);

@@ -15,6 +15,7 @@ mod replies;
 pub(crate) mod sessions;
 mod skipped;
 pub(crate) mod snapshot_build;
+pub(crate) mod term_gaps;
 
 #[cfg(test)]
 mod tests;
@@ -39,6 +40,7 @@ use crate::consensus::apply::skipped::Skipped;
 use crate::consensus::apply::snapshot_build::{
     SnapshotBuild, blocking, failed, invalid, openraft_snapshot,
 };
+use crate::consensus::apply::term_gaps::TermGaps;
 use crate::consensus::log::{Log, damaged};
 use crate::consensus::types::{
     LogId, Payload, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, position,
@@ -172,7 +174,7 @@ impl Applier {
         let mut sums = add_commands(before, &decided.entries);
         self.engine_state.records.history =
             history.commands(sums.last().copied().unwrap_or(before));
-        let engine_records = self.engine_state.records.records_since(membership);
+        let engine_records = decided.changed_records(&self.engine_state.records, membership);
         let changes = self.engine_state.sessions.take_changes(std::mem::take(&mut decided.pending));
         let purged = self.log.as_ref().and_then(|log| log.store().state().purged);
         let skipped = std::mem::take(&mut decided.skipped);
@@ -210,9 +212,7 @@ impl Applier {
             self.progress.replies.keep(positions.zip(replies.iter().cloned()));
         }
         answer_repeats(&self.progress, &mut decided, &responders).await;
-        self.progress.history.add(sums, last.index);
-        self.progress.history.compare(&self.observer);
-        self.progress.audit.prepare_report(&self.progress.history);
+        self.progress.add_sums(sums, last.index, &self.observer);
         self.engine_state.sessions.keep(&changes, &replies);
         self.progress.skipped().keep(step);
         self.progress.show(&mut self.engine_state, &self.observer);
@@ -363,6 +363,7 @@ pub(crate) fn records_of(file: &SnapshotFile) -> Result<EngineRecords, Malformed
         time_unix_ms: file.meta.time_unix_ms,
         version: file.meta.command_version,
         history: file.meta.history_sum,
+        term_gaps: TermGaps::read(file.meta.term_gaps.clone()),
     })
 }
 

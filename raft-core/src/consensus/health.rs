@@ -1,6 +1,8 @@
-//! What the engine knows about the soundness of its data.
+//! What the engine knows about its data.
 
 use std::sync::atomic::Ordering;
+
+use raft_core_types::position::Position;
 
 use crate::consensus::Engine;
 
@@ -20,6 +22,15 @@ impl Engine {
     /// Returns the log time until which there is no room for a new idempotency key.
     pub(crate) fn keys_full_until(&self) -> u64 {
         self.progress.keys_full_until.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether entries are applied by the rules of 0.1.2.
+    pub(crate) fn has_new_rules(&self) -> bool {
+        self.progress.has_new_rules.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_in_term_gap(&self, position: Position) -> bool {
+        self.progress.term_gaps.borrow().contain(position)
     }
 
     /// Returns the highest version among the applied commands.

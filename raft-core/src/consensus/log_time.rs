@@ -18,6 +18,7 @@ use crate::consensus::in_flight::{InFlight, Load};
 use crate::consensus::log_clock::Reading;
 use crate::consensus::refusal::NotLeading;
 use crate::consensus::replication::clocks::VoterClocks;
+use crate::consensus::serving::LOOK_INTERVAL;
 use crate::identity::clock_gap;
 use crate::identity::text_file::DataFiles;
 use crate::identity::time_floor::TimeFloor;
@@ -29,6 +30,10 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Lag at which an idle leader writes an entry, in milliseconds: before a command has to wait.
 const IDLE_MAX_MS: u64 = LEAP_MAX_MS - 60_000;
+
+/// The same while the table of keys is full. Only an entry lets its keys age, and the next leader
+/// counts the time since the last one as an outage.
+const FULL_IDLE_MAX_MS: u64 = 30_000;
 
 /// Time for which a command waits for its stamp, before its caller has to try again.
 const STAMP_WAIT: Duration = Duration::from_millis(50);
@@ -174,10 +179,18 @@ impl Engine {
         self.view.term_applied().filter(|applied| *applied == term)?;
         let applied_ms = Some(self.progress.log_time()).filter(|time| *time > 0)?;
         let time_unix_ms = self.clock.in_term(term, applied_ms)?;
-        let lag_ms = Some(time_unix_ms - applied_ms).filter(|lag| *lag > IDLE_MAX_MS)?;
+        let keys_are_full = self.has_new_rules() && self.keys_full_until() > applied_ms;
+        let idle_max_ms = if keys_are_full { FULL_IDLE_MAX_MS } else { IDLE_MAX_MS };
+        let lag_ms = Some(time_unix_ms - applied_ms).filter(|lag| *lag > idle_max_ms)?;
         // The session has no id, so no state machine or subscriber sees the command.
         let session = Some(proto::Session::default());
-        let tick = proto::Command { version: 1, time_unix_ms, session, ..Default::default() };
+        let tick = proto::Command {
+            version: 1,
+            time_unix_ms,
+            session,
+            serving_since_unix_ms: self.serving_since(time_unix_ms),
+            ..Default::default()
+        };
         // A round covers the longest outage that is believed.
         let round = InFlight::new(Load { commands: 4400, bytes: usize::MAX });
         let permits = (0..lag_ms.div_ceil(LEAP_MAX_MS)).map_while(|_| round.admit(0));
@@ -207,5 +220,33 @@ impl Engine {
         let own = (self.view.us(), self.clock.read(self.progress.log_time()));
         self.clocks.forget_before(self.clock.awake_since());
         self.clocks.of_voters(own, term, self.view.seen().membership.get_joint_config())
+    }
+
+    /// Returns `Command.serving_since_unix_ms` for a command with this time.
+    pub(crate) fn serving_since(&self, now_ms: u64) -> u64 {
+        let since_ms = self.serving.since(self.term(), now_ms);
+        if since_ms > self.progress.log_time() { since_ms } else { 0 }
+    }
+
+    /// Keeps `serving.rs` up to date until the node has stopped.
+    pub(crate) async fn watch_serving(self) {
+        let applied = || self.progress.applied.borrow().map(|last| last.index);
+        let observer = &self.observer;
+        loop {
+            let logged_before = self.log.store().state().last.map(|last| last.index);
+            let applied_before = applied();
+            sleep(LOOK_INTERVAL).await;
+            let is_stuck = applied_before < logged_before && applied() == applied_before;
+            let refuses = observer.is_held.load(Ordering::Relaxed)
+                || observer.low_disk.refuses()
+                || observer.fence.is_up();
+            if let Some(term) = self.led_term().filter(|_| !is_stuck && !refuses)
+                && let Some(now_ms) = self.clock.in_term(term, self.progress.log_time())
+            {
+                self.serving.extend(term, now_ms);
+            } else {
+                self.serving.interrupt();
+            }
+        }
     }
 }

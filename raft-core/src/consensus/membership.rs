@@ -30,6 +30,9 @@ impl Engine {
     ) -> Result<(), FormError> {
         let members: BTreeMap<NodeId, MemberInfo> =
             members.into_iter().map(|record| node_of(&record)).collect();
+        if self.observer.terms_from_clock {
+            return self.initialize_at_clock(members).await;
+        }
         match self.log_scope.wrap(self.raft.initialize(members)).await {
             Ok(()) => Ok(()),
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(FormError::Exists),
@@ -51,6 +54,12 @@ impl Engine {
     pub(crate) fn is_committed_member(&self, id: NodeId) -> bool {
         let committed = self.view.seen().committed_membership;
         committed.membership().get_node(&id).is_some()
+    }
+
+    /// Returns the ids of [`Engine::all_members`] without this node's.
+    pub(crate) fn other_members(&self) -> Vec<NodeId> {
+        let ids = self.all_members().0.into_iter().map(|record| record.member.id);
+        ids.filter(|id| *id != self.view.us()).collect()
     }
 
     /// Returns the members of the newest membership and of the last committed one, and the ids of

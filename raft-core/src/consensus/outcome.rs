@@ -14,6 +14,27 @@ pub(crate) enum ProposalOutcome {
     Replayed(Position, Bytes),
     /// The session rejected the command. The entry changed nothing.
     Refused(SessionRejection),
+    /// The key was already used, for this or another request, and had this reply.
+    Compared(ComparedRequest, Bytes),
+}
+
+/// How a request under a used key relates to the first one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ComparedRequest {
+    pub(crate) first: Position,
+    pub(crate) is_same: bool,
+}
+
+impl ProposalOutcome {
+    /// Adds the comparison to the outcome of a repeated key.
+    pub(crate) fn of_request(self, request: ComparedRequest) -> ProposalOutcome {
+        match self {
+            ProposalOutcome::Replayed(_, reply) => ProposalOutcome::Compared(request, reply),
+            // "Its reply is forgotten" would tell another request that it was applied.
+            _ if !request.is_same => ProposalOutcome::Compared(request, Bytes::new()),
+            forgotten => forgotten,
+        }
+    }
 }
 
 /// Reason why a command of a session is not applied at its position in the log. An earlier entry
@@ -39,6 +60,7 @@ impl fmt::Display for ProposalOutcome {
         match self {
             ProposalOutcome::Applied(reply) => write!(f, "applied, reply of {} bytes", reply.len()),
             ProposalOutcome::Replayed(position, _) => write!(f, "applied before, at {position}"),
+            ProposalOutcome::Compared(request, _) => write!(f, "key used at {}", request.first),
             ProposalOutcome::Refused(rejection) => write!(f, "refused: {rejection:?}"),
         }
     }

@@ -119,6 +119,11 @@ fn outcome(at: LogId, outcome: ProposalOutcome) -> Outcome {
     match outcome {
         ProposalOutcome::Applied(reply) => Ok(Applied::new(position(at), reply, false)),
         ProposalOutcome::Replayed(first, reply) => Ok(Applied::new(first, reply, true)),
+        ProposalOutcome::Compared(request, reply) => {
+            let mut applied = Applied::new(request.first, reply, true);
+            applied.is_same_request = Some(request.is_same);
+            Ok(applied)
+        }
         ProposalOutcome::Refused(SessionRejection::Expired) => {
             Err(ProposeError::SessionExpired { proposed: false })
         }

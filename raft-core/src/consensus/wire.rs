@@ -19,6 +19,7 @@ use crate::consensus::types::{
     LogEntry, LogId, MemberInfo, Membership, Payload, Proposal, StoredMembership, Vote, log_id,
     position,
 };
+use crate::types::upgrade::RULES;
 
 /// Error for bytes that are not a message of `raft.proto`, or for a message with missing or
 /// impossible values.
@@ -157,10 +158,10 @@ pub(crate) fn read_stored(
 impl Proposal {
     /// Encodes a command.
     pub(crate) fn new(command: &proto::Command) -> Proposal {
-        if is_fenced(command) {
+        if stops_older_releases(command) {
             // A release that lacks this command stops here, instead of applying differently.
-            let fenced = proto::Command { version: u32::MAX, ..command.clone() };
-            return Proposal(fenced.encode_to_vec().into());
+            let marked = proto::Command { version: u32::MAX, ..command.clone() };
+            return Proposal(marked.encode_to_vec().into());
         }
         Proposal(command.encode_to_vec().into())
     }
@@ -168,16 +169,19 @@ impl Proposal {
     /// Decodes the command. Its payload shares these bytes. Fails if they are not a command.
     pub(crate) fn command(&self) -> Result<proto::Command, Malformed> {
         let mut command = proto::Command::decode(self.0.clone())?;
-        if is_fenced(&command) {
+        if stops_older_releases(&command) {
             command.version = 1;
         }
         Ok(command)
     }
 }
 
-fn is_fenced(command: &proto::Command) -> bool {
+fn stops_older_releases(command: &proto::Command) -> bool {
     command.session.as_ref().is_some_and(|session| {
-        session.key_limits.is_some() || session.accepts_clock || session.enables_strict_mode
+        session.key_limits.is_some()
+            || session.accepts_clock
+            || session.enables_strict_mode
+            || session.enables_rules == RULES
     })
 }
 
@@ -301,6 +305,7 @@ mod tests {
         let voters = vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
         let members = BTreeMap::from([1, 2, 3, 4].map(|id| node_of(&(&member(id)).into())));
         let command = proto::Command {
+            serving_since_unix_ms: 0,
             version: 3,
             time_unix_ms: 5,
             session: Some(proto::Session { client_id: vec![1; 16].into(), ..Default::default() }),

@@ -15,6 +15,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use crate::error::CallerRejected;
+use crate::membership::abilities::Abilities;
 use crate::membership::refusals::Refusals;
 use crate::membership::registry::MemberRegistry;
 use crate::telemetry::metrics::{Metrics, Rpc};
@@ -41,6 +42,7 @@ pub(crate) struct MemberClient {
     pub(crate) types: Option<Arc<CheckedTypes>>,
     /// Whether this node must stay a learner.
     pub(crate) never_votes: bool,
+    pub(crate) abilities: Arc<Abilities>,
     metrics: Arc<Metrics>,
 }
 
@@ -55,7 +57,16 @@ impl MemberClient {
         let refusals = Arc::new(Refusals::new(&observer.events, &registry));
         let (round_trips, metrics) = (watch::Sender::default(), Arc::clone(&observer.metrics));
         let never_votes = observer.never_votes;
-        MemberClient { registry, channels, types, refusals, round_trips, never_votes, metrics }
+        MemberClient {
+            registry,
+            channels,
+            types,
+            refusals,
+            round_trips,
+            never_votes,
+            abilities: Arc::default(),
+            metrics,
+        }
     }
 
     /// Returns a client for calls over the application's connection to a member; `None` for an
@@ -156,6 +167,7 @@ impl MemberClient {
         match recognised.await {
             Ok(Ok(reply)) => {
                 self.refusals.clear(id);
+                self.abilities.record(id, &reply);
                 Ok(reply)
             }
             Ok(Err(stranger)) => {

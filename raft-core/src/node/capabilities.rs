@@ -17,9 +17,6 @@ pub(super) async fn check_all_support<E>(
     [outdated, unreachable]: [fn(NodeId) -> E; 2],
     deadline: Instant,
 ) -> Result<(), E> {
-    let members = engine.all_members().0;
-    let mut others: Vec<NodeId> = members.iter().map(|record| record.member.id).collect();
-    others.retain(|id| *id != client.registry.identity().node_id);
     let check = |id| async move {
         while Instant::now() < deadline {
             match client.hello(id, deadline - Instant::now()).await {
@@ -30,5 +27,5 @@ pub(super) async fn check_all_support<E>(
         }
         Err(unreachable(id))
     };
-    try_join_all(others.into_iter().map(check)).await.map(drop)
+    try_join_all(engine.other_members().into_iter().map(check)).await.map(drop)
 }

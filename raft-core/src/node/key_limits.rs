@@ -9,7 +9,7 @@ use raft_core_types::command::Command;
 use telegraph_proto::raft as proto;
 use tokio::time::Instant;
 
-use crate::consensus::apply::sessions::keys::KEYS_MAX;
+use crate::consensus::apply::sessions::keys::{DEFAULT_LIMITS, KEYS_MAX};
 use crate::error::KeyLimitsError;
 use crate::node::Node;
 
@@ -17,9 +17,29 @@ use crate::node::Node;
 const KEEP_FOR: RangeInclusive<Duration> =
     Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 3600);
 
+/// The limits of a cluster's table of idempotency keys; see [`Node::set_key_limits`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeyLimits {
+    /// Number of keys for which there is room.
+    pub keys: u32,
+    /// Shortest time for which each is kept.
+    pub keep_for: Duration,
+}
+
 impl Node {
+    /// Returns the limits that this member has applied, or `None` while it has the defaults.
+    #[must_use]
+    pub fn key_limits(&self) -> Option<KeyLimits> {
+        let metrics = &self.running.observer.metrics;
+        let keys = u32::try_from(metrics.keys_limit.get()).ok().filter(|keys| *keys > 0)?;
+        let keep_seconds = u32::try_from(metrics.keys_keep.get()).ok()?;
+        let is_set = proto::KeyLimits { keys, keep_seconds } != DEFAULT_LIMITS;
+        is_set.then(|| KeyLimits { keys, keep_for: Duration::from_secs(keep_seconds.into()) })
+    }
+
     /// Gives the keys of [`propose_once`](Node::propose_once) a table of their own, on all members
-    /// and for all clients. It holds `keys` keys, each for `keep_for` of log time after its command
+    /// and for all clients. It holds `keys` keys, each for at least `keep_for` after its command
     /// (rounded up to seconds), and so sustains `keys / keep_for` new ones. While it is full, new
     /// keys fail with [`Overloaded`](crate::error::ProposeError::Overloaded);
     /// none is forgotten early.
@@ -36,8 +56,9 @@ impl Node {
     /// limits write nothing. Changed ones also apply to the keys in the table. `keep_for` must
     /// exceed the time for which a key is retried, including the timeout of `propose_once`.
     ///
-    /// The first call needs an answer from every member, learners included, and cannot be undone:
-    /// a release without the table stops at this entry and refuses later snapshots.
+    /// Before [`Node::finish_upgrade`], the first call needs an answer from every member, learners
+    /// included, and cannot be undone: a release without the table stops at this entry and refuses
+    /// later snapshots.
     pub async fn set_key_limits(
         &self,
         keys: u32,

@@ -35,8 +35,10 @@ impl Node {
     /// Moves log time forward to the wall clocks of a majority, with one entry. Call it on any
     /// member, if these clocks are right and [`log_time`](Node::log_time) is behind them.
     ///
-    /// **All that would have expired within the gap expires at once**, also idempotency keys that
-    /// are still retried. Every member must answer, learners included. The call cannot be undone,
+    /// **All that would have expired within the gap expires at once**. That includes idempotency
+    /// keys from before [`Node::finish_upgrade`], even if they are still retried.
+    ///
+    /// Every member must answer, learners included. The call cannot be undone,
     /// and rules out a rollback: a release before 0.1.1 stops at this entry.
     pub async fn accept_clock(&self, timeout: Duration) -> Result<(), AcceptClockError> {
         let (began, deadline) = (Instant::now(), deadline(timeout));

@@ -66,6 +66,7 @@ pub(crate) fn start(
     tasks.spawn(distance::watch(members.clone(), config.clone(), observer.events.clone()));
     tasks.spawn(engine.clone().run_failover(members.channels.clone(), config.heartbeat_interval));
     tasks.spawn(engine.clone().keep_time());
+    tasks.spawn(engine.clone().watch_serving());
     tasks.spawn(clock::watch(engine.clone(), storage.directory.files.clone()));
     let files = storage.directory.files.clone();
     tasks.spawn(hold::run(engine.clone(), members.clone(), files, needed_voters(config)));

@@ -95,6 +95,15 @@ impl Node {
         self.running.engine.changes().command_at(at).await
     }
 
+    /// Returns `true` if a position up to [`Node::applied`] is known to belong to another history:
+    /// a restore has lost it, or an earlier installation gave it out before this one was formed
+    /// with [`terms_from_clock`](crate::NodeBuilder::terms_from_clock). `ReadLevel::AtLeast` does
+    /// not check this. Restores by releases before 0.1.2 may be unknown.
+    #[must_use]
+    pub fn is_foreign_position(&self, position: Position) -> bool {
+        self.running.engine.is_in_term_gap(position)
+    }
+
     /// Returns the thread of the state machine, on which long reads run.
     pub(crate) fn machine(&self) -> &Machine {
         &self.running.machine

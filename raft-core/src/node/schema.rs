@@ -191,7 +191,10 @@ impl Stored<'_> {
             for record in &records {
                 let entry = entry_of(record, self.directory.path()).unwrap_or_default();
                 let Some(Payload::Command(command)) = entry.payload else { continue };
-                newest = newest.max(command.version);
+                // The engine's own entries have the highest version, and none of the application's.
+                if command.version < u32::MAX {
+                    newest = newest.max(command.version);
+                }
                 if self.is_skipped(record.index, &command)? {
                     (sound.start, skipped) = (record.index.saturating_add(1), skipped + 1);
                 }

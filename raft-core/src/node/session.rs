@@ -8,6 +8,7 @@ use raft_core_types::error::ProposeError;
 use raft_core_types::id::SessionId;
 use raft_core_types::key::IdempotencyKey;
 use raft_core_types::position::Position;
+use raft_core_types::request::KeyedRequest;
 
 use crate::node::Node;
 use crate::types::read_level::ReadLevel;
@@ -53,9 +54,9 @@ impl Node {
     /// identity of the client in it.
     ///
     /// Another command under the same key is not applied and returns the reply of the first one. To
-    /// distinguish them, include the command in the key.
+    /// have it refused, use [`Node::propose_request`].
     ///
-    /// By default, a cluster sustains 423 new keys a second, and refuses more with
+    /// By default, a cluster sustains about 430 new keys a second, and refuses more with
     /// [`ProposeError::Overloaded`]. [`Node::set_key_limits`] raises that.
     ///
     /// # Examples
@@ -77,6 +78,40 @@ impl Node {
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
         raft_core_rpc::session::propose_once(self, key.into(), command.into(), timeout).await
+    }
+
+    /// Works like [`propose_once`](Node::propose_once), but fails with [`ProposeError::KeyReused`]
+    /// if the key was used for another request. A cluster from before 0.1.2 checks that only for
+    /// keys that it has received since [`Node::finish_upgrade`].
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// # let timeout = std::time::Duration::from_secs(5);
+    /// let request = raft_core::command::KeyedRequest::new("client-7/order-42", "seats=3");
+    /// node.propose_request(request, "buy 3", timeout).await?;
+    /// assert!(node.propose_request(request, "buy 3", timeout).await?.replayed);
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn propose_request(
+        &self,
+        request: KeyedRequest,
+        command: impl Into<Command>,
+        timeout: Duration,
+    ) -> Result<Applied, ProposeError> {
+        raft_core_rpc::session::propose_request(self, request, command.into(), timeout).await
+    }
+
+    /// For the host, which compares the commands before it refuses a request with another hash.
+    #[doc(hidden)]
+    pub async fn try_propose_hashed(
+        &self,
+        request: KeyedRequest,
+        command: Command,
+        timeout: Duration,
+    ) -> Result<Applied, ProposeError> {
+        raft_core_rpc::session::try_propose_hashed(self, request, command, timeout).await
     }
 
     /// Returns the position at which the command of a key was applied, right after its repetition

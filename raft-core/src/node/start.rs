@@ -71,6 +71,7 @@ pub(crate) async fn start(
     let restored = tokio::spawn(storage.restore_vote().in_current_span()).await;
     let mut storage = restored.map_err(|error| StartError::Engine(error.into()))??;
     storage.observer.never_votes = options.never_votes;
+    storage.observer.terms_from_clock = options.terms_from_clock;
     storage.observer.formation_veto = options.veto_formation.clone();
     storage.observer.is_held = Arc::new(hold::holds(&config, &storage.directory.files).into());
     storage.observer.fence = Fence::load(&storage.directory.files, options.no_fence).into();
@@ -171,6 +172,7 @@ pub(crate) async fn start(
     };
     let running = open(parts, status, sockets, services);
     running.leading.tasks.spawn(wake_up::run(running.leading.clone(), wake_ups));
+    running.leading.tasks.spawn(Arc::clone(&running.forward.proposer.founding).run());
     if running.forward.proposer.has_strict_mode() {
         let (leading, members) = (running.leading.clone(), running.members.clone());
         running.leading.tasks.spawn(new_cluster::run(leading, members));

@@ -23,6 +23,7 @@ use crate::consensus::propose::{ProposalResult, Submitted};
 use crate::consensus::refusal::NotLeading;
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
+use crate::proposals::founding::Founding;
 use crate::storage::disk_space::LowDisk;
 use crate::types::checked_types::CheckedTypes;
 use crate::types::start_options::StartOptions;
@@ -54,6 +55,7 @@ pub(crate) struct Proposer {
     pub(crate) typed: Option<Arc<TypedSupport>>,
     /// Whether the first command of a new cluster still waits for strict mode.
     pub(crate) awaits_strict_mode: AtomicBool,
+    pub(crate) founding: Arc<Founding>,
     awaited_versions: Mutex<Option<(Awaited, Instant)>>,
 }
 
@@ -68,7 +70,9 @@ impl Proposer {
     ) -> Proposer {
         let typed = machine.typed.clone();
         let (commands, bytes) = (config.max_pending_proposals, config.max_pending_bytes);
+        let abilities = Arc::clone(&members.abilities);
         Proposer {
+            founding: Founding::new(engine.clone(), abilities, options.keep_old_rules).into(),
             low_disk: Arc::clone(&engine.observer().low_disk),
             engine,
             registry: Arc::clone(&members.registry),
@@ -141,6 +145,9 @@ impl Proposer {
         {
             return Pending::Answered(Err(NotLeading::NotNow));
         }
+        if self.founding.is_open() {
+            Box::pin(self.founding.switch()).await;
+        }
         if let Some(outcome) = self.answer_key_opening(&command) {
             return Pending::Answered(Ok(outcome));
         }
@@ -155,7 +162,8 @@ impl Proposer {
             Ok(decodable) => decodable,
             Err(error) => return Pending::Answered(Ok(Err(error))),
         };
-        let command = Command { time_unix_ms, decodable, ..command };
+        let serving_since_unix_ms = self.engine.serving_since(time_unix_ms);
+        let command = Command { time_unix_ms, decodable, serving_since_unix_ms, ..command };
         match self.engine.submit(&command, term, permit).await {
             Ok(submitted) => Pending::Submitted(submitted),
             Err(why) => Pending::Answered(Err(why)),
@@ -281,7 +289,8 @@ impl Proposer {
     /// Returns whether a command is accepted on a low disk.
     fn relieves_disk(&self, command: &Command) -> bool {
         let Some(frees_space) = self.frees_space else { return false };
-        // Before the first command there is nothing to free, and strict mode may have to come first.
+        // Before the first command there is nothing to free, and strict mode may have to come
+        // first.
         if self.low_disk.refuses_all() || self.engine.has_no_history() {
             return false;
         }

@@ -15,6 +15,7 @@ use crate::server::{FormationService, Remote, Service};
 use crate::telemetry::metrics::Rpc;
 use crate::transport::format::{FORMAT, check_reader};
 use crate::types::name::InvalidPeer;
+use crate::types::upgrade::RULES;
 
 impl Service {
     /// Answers a hello call.
@@ -66,6 +67,7 @@ impl Service {
             newest_readable_version: FORMAT,
             knows_key_limits: true,
             can_accept_clock: true,
+            rules: RULES,
             has_strict_mode: self.proposer.has_strict_mode(),
             formation_veto,
             fresh: self.engine.is_fresh(),

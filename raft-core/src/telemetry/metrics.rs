@@ -211,7 +211,7 @@ metrics! {
         "Keys in the table of idempotency keys."
     keys_keep: Gauge = Gauge::default();
         "idempotency_keys_keep_seconds"
-        "Retention period of idempotency keys, in log time."
+        "Shortest time for which an idempotency key is kept."
     keys_limit: Gauge = Gauge::default();
         "idempotency_keys_limit"
         "Capacity of the table of idempotency keys; 0 while keys are kept as sessions."

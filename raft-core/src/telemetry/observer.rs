@@ -44,6 +44,8 @@ pub(crate) struct Observer {
     pub(crate) blocked_timers: Arc<Blockage>,
     /// Whether this node must stay a learner. It is set before consensus starts.
     pub(crate) never_votes: bool,
+    /// Whether a cluster that this node forms takes its first term from the clock; set likewise.
+    pub(crate) terms_from_clock: bool,
     /// The application's objection to a new cluster. It is set before consensus starts.
     pub(crate) formation_veto: Option<FormationVeto>,
     /// Fatal error that stops the node, once a part of it has failed.
@@ -65,6 +67,7 @@ impl Default for Observer {
             discarded_snapshot: watch::Sender::new(None),
             blocked_timers: Arc::default(),
             never_votes: false,
+            terms_from_clock: false,
             formation_veto: None,
             fatal_error: FatalError::default(),
         }

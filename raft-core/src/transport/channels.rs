@@ -16,7 +16,8 @@ use raft_core_rpc::keepalive::{Keepalive, PING_TIMEOUT};
 use raft_core_rpc::receipts::{ReceiptCount, Receipts};
 use raft_core_rpc::tls::CallerTls;
 use raft_core_types::member::NodeId;
-use tokio::time::Instant;
+use tokio::time::error::Elapsed;
+use tokio::time::{Instant, timeout};
 use tonic::transport::{Channel, Endpoint, Uri};
 
 use crate::config::{Config, TimeScale};
@@ -33,6 +34,10 @@ pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 4 * STREAM_WINDOW_BYTES;
 /// Maximum size of a message between members, in bytes: an append of the highest configurable size,
 /// or with a single entry of the maximum size, plus framing.
 pub(crate) const MESSAGE_MAX_BYTES: usize = 10 << 20;
+
+/// Extra time for the TLS handshake of a bulk connection. On a narrow link, each handshake that is
+/// given up lengthens the queue in which the next one waits.
+const BULK_HANDSHAKE_GRACE: Duration = Duration::from_secs(4);
 
 /// Connections to one member.
 #[derive(Clone, Debug)]
@@ -90,7 +95,9 @@ impl Channels {
     ) -> Channels {
         let (transport, tasks) = (Arc::clone(transport), tasks.clone());
         let (connect_timeout, scale) = (config.connect_timeout, config.time_scale());
-        let dialer = Dialer { transport, credentials, connect_timeout, scale, tasks };
+        let handshake_grace = Duration::ZERO;
+        let dialer =
+            Dialer { transport, credentials, connect_timeout, handshake_grace, scale, tasks };
         let (peers, receipts) = Default::default();
         Channels { inner: Arc::new(Inner { addresses, dialer, peers, receipts }) }
     }
@@ -149,7 +156,7 @@ impl Channels {
         let dialer = &self.inner.dialer;
         let tls = dialer.credentials.as_ref()?.borrow().caller.clone();
         let began = Instant::now();
-        connect(&*dialer.transport, address, Some(&tls)).await.ok()?;
+        tls.connect(dialer.transport.connect(address).await.ok()?).await.ok()?;
         // TCP and TLS take one each.
         Some(began.elapsed() / 2)
     }
@@ -183,7 +190,9 @@ impl Inner {
         dialed.rotate_left(turn);
         let channel = || self.dialer.channel(dialed.clone(), ReceiptCount::default());
         let (consensus, application) = (channel(), channel());
-        let bulk = self.dialer.channel(dialed, self.receipts(id));
+        let handshake_grace = self.dialer.scale.of(BULK_HANDSHAKE_GRACE);
+        let patient = Dialer { handshake_grace, ..self.dialer.clone() };
+        let bulk = patient.channel(dialed, self.receipts(id));
         let channels = PeerChannels { consensus, bulk, application, is_verified: Arc::default() };
         peers.insert(id, MemberChannels { channels: channels.clone(), known_addresses, wrong });
         channels
@@ -196,6 +205,8 @@ struct Dialer {
     transport: Arc<dyn Transport>,
     credentials: Option<CurrentCredentials>,
     connect_timeout: Duration,
+    /// Time beyond `connect_timeout` for a host that has accepted the connection.
+    handshake_grace: Duration,
     scale: TimeScale,
     tasks: TaskSet,
 }
@@ -238,8 +249,7 @@ impl Dialer {
             self.connect_timeout / u32::try_from(known_addresses.len()).unwrap_or(u32::MAX).max(1);
         let mut failure = io::Error::from(io::ErrorKind::AddrNotAvailable);
         for known_address in known_addresses {
-            let connected = connect(&*self.transport, known_address, tls.as_ref());
-            match tokio::time::timeout(each, connected).await {
+            match self.connect(known_address, tls.as_ref(), each).await {
                 Ok(Ok(stream)) => return Ok(stream),
                 Ok(Err(error)) => failure = error,
                 Err(late) => {
@@ -250,16 +260,22 @@ impl Dialer {
         }
         Err(failure)
     }
-}
 
-async fn connect(
-    transport: &dyn Transport,
-    address: &str,
-    tls: Option<&CallerTls>,
-) -> io::Result<AnyConnection> {
-    let stream = transport.connect(address).await?;
-    match tls {
-        Some(tls) => Ok(Box::new(tls.connect(stream).await?)),
-        None => Ok(stream),
+    async fn connect(
+        &self,
+        address: &str,
+        tls: Option<&CallerTls>,
+        limit: Duration,
+    ) -> Result<io::Result<AnyConnection>, Elapsed> {
+        let began = Instant::now();
+        match (timeout(limit, self.transport.connect(address)).await?, tls) {
+            (Ok(stream), Some(tls)) => {
+                let left =
+                    limit.saturating_add(self.handshake_grace).saturating_sub(began.elapsed());
+                let secured = timeout(left, tls.connect(stream)).await?;
+                Ok(secured.map(|stream| Box::new(stream) as AnyConnection))
+            }
+            (plain, _) => Ok(plain),
+        }
     }
 }

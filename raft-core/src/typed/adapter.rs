@@ -202,7 +202,8 @@ fn decode<M: StateMachine>(entry: &Entry) -> Result<Decoded<M>, MachineError> {
 }
 
 /// Returns the types of a state machine.
-pub(crate) fn types_of<M: StateMachine>() -> Types {
+#[must_use]
+pub fn types_of<M: StateMachine>() -> Types {
     Types::new::<_, M::Reply, _>(M::VERSION, M::decode_command)
         .with_state(M::decode_state, |from| image::read::<M>(from).is_ok())
         .with_flaws(|is_cautious| {

@@ -12,6 +12,7 @@ use raft_core_types::error::{CommandError, ProposeError};
 use raft_core_types::id::SessionId;
 use raft_core_types::key::IdempotencyKey;
 use raft_core_types::position::Position;
+use raft_core_types::request::{KeyedAnswer, KeyedRequest};
 use raft_core_types::schema::Schema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -109,6 +110,18 @@ impl<P: Protocol> Handle<P> {
         timeout: Duration,
     ) -> Result<Answer<P::Reply>, CommandError> {
         answered(self.node.propose_once(key, self.encode(command)?, timeout).await)
+    }
+
+    /// Proposes a command once for its key, and refuses another request under that key; see
+    /// [`Node::propose_request`].
+    pub async fn propose_request(
+        &self,
+        request: KeyedRequest,
+        command: &P::Command,
+        timeout: Duration,
+    ) -> Result<KeyedAnswer<P::Reply>, CommandError> {
+        let applied = self.node.propose_request(request, self.encode(command)?, timeout).await?;
+        Ok(KeyedAnswer::new(applied.answer()?, applied.replayed))
     }
 
     /// Opens a new session. Fails like [`propose`](Handle::propose).

@@ -201,7 +201,7 @@ pub enum Unsuitable {
     /// The node was started with [`never_votes`](crate::NodeBuilder::never_votes).
     #[error(
         "is set never to vote, so it cannot be promoted; choose another learner, or restart it \
-         without that setting"
+         without that setting. A fenced learner is refused too, and has to be rebuilt"
     )]
     NeverVotes,
 }

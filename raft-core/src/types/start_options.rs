@@ -9,6 +9,8 @@ use crate::types::formation_veto::FormationVeto;
 pub(crate) struct StartOptions {
     pub(crate) never_votes: bool,
     pub(crate) no_fence: bool,
+    pub(crate) keep_old_rules: bool,
+    pub(crate) terms_from_clock: bool,
     pub(crate) veto_formation: Option<FormationVeto>,
     pub(crate) max_nesting: u32,
     pub(crate) max_query_streams: u16,
@@ -20,12 +22,14 @@ impl Default for StartOptions {
     fn default() -> StartOptions {
         StartOptions {
             never_votes: false,
+            veto_formation: None,
             no_fence: false,
+            keep_old_rules: false,
+            terms_from_clock: false,
             max_nesting: NESTING_LEVELS,
             max_query_streams: 32,
             keep_log_bytes: 0,
             keep_reply_bytes: 256_000_000,
-            veto_formation: None,
         }
     }
 }

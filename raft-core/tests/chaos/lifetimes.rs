@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use raft_core::ReadLevel;
 use raft_core::error::ReadError;
-use raft_core::testing::{Cluster, LogKind, ShiftedClock, WallClock, simulate_on_this_thread};
+use raft_core::testing::{
+    Cluster, ClusterPlan, LogKind, ShiftedClock, WallClock, simulate_on_this_thread,
+};
 use tokio::time::{Instant, advance, sleep};
 
 use super::leading::{Order, order, rung, running};
@@ -17,10 +19,14 @@ const DAY_MS: i64 = 24 * 3600 * 1000;
 
 /// Starts members without timers, which write nothing by themselves.
 async fn quiet(size: u64) -> (Cluster, Ledgers) {
+    quiet_by(Cluster::of(size)).await
+}
+
+async fn quiet_by(plan: ClusterPlan) -> (Cluster, Ledgers) {
     simulate_on_this_thread();
     let ledgers = Ledgers::default();
     let open = ledgers.clone();
-    let cluster = Cluster::of(size).log(LogKind::Simulated).start(move |id, _| open.open(id)).await;
+    let cluster = plan.log(LogKind::Simulated).start(move |id, _| open.open(id)).await;
     cluster.node(1).propose("first", LONG).await.unwrap();
     (cluster, ledgers)
 }
@@ -39,12 +45,13 @@ async fn crash_all(cluster: &Cluster) {
     }
 }
 
+/// Under the old rules, that time counts. `cluster/keys.rs` and the simulation test the new ones.
 #[tokio::test(start_paused = true)]
 async fn a_key_is_applied_once_after_idle_hours_and_after_an_outage() {
     for (has_table, minutes, is_outage) in
         [(true, 70, false), (false, 3600, false), (true, 9000, true)]
     {
-        let (cluster, ledgers) = quiet(3).await;
+        let (cluster, ledgers) = quiet_by(Cluster::of(3).keep_old_rules(true)).await;
         if has_table {
             cluster.node(1).set_key_limits(100, SECOND * 300, LONG).await.unwrap();
         }

@@ -65,6 +65,12 @@ async fn a_leader_that_differs_is_fenced_in_place_of_its_followers_and_hands_ove
     assert_ne!(cluster.leader().await, wrong);
 }
 
+/// Has a member write a snapshot, and waits until it has purged its log.
+async fn compact(cluster: &Cluster, id: NodeId) {
+    let upto = cluster.node(id).take_snapshot().await.unwrap();
+    until("the purge", async || purged(cluster, id) >= upto.index).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_fenced_node_that_has_to_lead_passes_on_its_log_but_never_its_snapshot() {
     for is_purged in [false, true] {
@@ -75,8 +81,19 @@ async fn a_fenced_node_that_has_to_lead_passes_on_its_log_but_never_its_snapshot
         let missed = cluster.insist(ahead, "missed").await;
         until("replication", async || cluster.kept(wrong).contains(&missed)).await;
         if is_purged {
-            let upto = cluster.node(wrong).take_snapshot().await.unwrap();
-            until("the purge", async || purged(&cluster, wrong) >= upto.index).await;
+            // Only a low disk makes it purge, so its file is set aside for that.
+            let file = cluster.data_dir(wrong).join("fenced");
+            let disk = cluster.disk(wrong).unwrap();
+            let saved = disk.bytes(&file).unwrap();
+            cluster.halt(wrong).await;
+            disk.lose(&file);
+            cluster.start(wrong).await;
+            compact(&cluster, wrong).await;
+            cluster.halt(wrong).await;
+            disk.put(&file, saved);
+            cluster.start(wrong).await;
+        } else {
+            cluster.node(wrong).take_snapshot().await.unwrap();
         }
         cluster.halt(ahead).await;
         cluster.start(behind).await;
@@ -87,10 +104,28 @@ async fn a_fenced_node_that_has_to_lead_passes_on_its_log_but_never_its_snapshot
             cluster.start(ahead).await;
         }
         let last = cluster.insist(behind, "last").await;
-        until("the command", async || cluster.kept(behind).contains(&last)).await;
-        assert!(
-            cluster.kept(behind).contains(&missed) && !cluster.kept(behind).contains("nobody's")
-        );
+        let kept = cluster.kept(behind);
+        until("the command", async || kept.contains(&last)).await;
+        assert!(kept.contains(&missed) && !kept.contains("nobody's"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_of_a_disputed_leader_does_not_outvote_the_sound_replica() {
+    let cluster = Cluster::simulated(settings).await;
+    let wrong = cluster.leader().await;
+    let copy = cluster.follower().await;
+    let nobody = || fenced(&cluster).is_empty();
+    cluster.halt(copy).await;
+    damage(&cluster, wrong, 1);
+    cluster.insist(wrong, "reveals it").await;
+    stays("no majority", Duration::from_secs(8), nobody).await;
+    compact(&cluster, wrong).await;
+    cluster.start(copy).await;
+    until("the snapshot", async || cluster.kept(copy).contains("nobody's")).await;
+    for _ in 0..3 {
+        cluster.insist(wrong, "again").await;
+        stays("no fence", Duration::from_secs(3), nobody).await;
     }
 }
 

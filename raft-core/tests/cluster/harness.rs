@@ -62,7 +62,7 @@ impl Cluster {
         size: u64,
         adjust: impl Fn(&mut Config) + Send + Sync + 'static,
     ) -> Cluster {
-        Cluster::plan(size, Box::new(adjust), Vec::new(), LogKind::Real)
+        Cluster::plan(size, Box::new(adjust), Vec::new(), LogKind::Real, false)
     }
 
     /// The same on TCP, each member behind a proxy.
@@ -74,7 +74,7 @@ impl Cluster {
         for _ in 0..size {
             proxies.push(Proxy::start().await);
         }
-        Cluster::plan(size, Box::new(adjust), proxies, LogKind::Real)
+        Cluster::plan(size, Box::new(adjust), proxies, LogKind::Real, false)
     }
 
     fn plan(
@@ -82,6 +82,7 @@ impl Cluster {
         adjust: Box<dyn Fn(&mut Config) + Send + Sync>,
         proxies: Vec<Proxy>,
         log: LogKind,
+        keep_old_rules: bool,
     ) -> Cluster {
         log_to_test();
         let kept: Arc<Vec<Kept>> =
@@ -90,6 +91,7 @@ impl Cluster {
         let cluster = testing::Cluster::of(size)
             .reserves(NEWCOMERS)
             .log(log)
+            .keep_old_rules(keep_old_rules)
             .environment(move |_, environment| {
                 if tcp {
                     environment.transport = Arc::new(Tcp);
@@ -112,6 +114,7 @@ impl Cluster {
             Box::new(adjust),
             self.proxies.clone(),
             LogKind::Real,
+            false,
         )
     }
 
@@ -134,7 +137,15 @@ impl Cluster {
     /// The same without threads, sockets or files, for a test with paused time.
     pub(crate) async fn simulated(adjust: impl Fn(&mut Config) + Send + Sync + 'static) -> Cluster {
         testing::simulate_on_this_thread();
-        let cluster = Cluster::plan(3, Box::new(adjust), Vec::new(), LogKind::Simulated);
+        let cluster = Cluster::plan(3, Box::new(adjust), Vec::new(), LogKind::Simulated, false);
+        cluster.form().await;
+        cluster
+    }
+
+    /// The same with the rules of 0.1.1, as after an upgrade that is not finished.
+    pub(crate) async fn simulated_with_old_rules() -> Cluster {
+        testing::simulate_on_this_thread();
+        let cluster = Cluster::plan(3, Box::new(|_| {}), Vec::new(), LogKind::Simulated, true);
         cluster.form().await;
         cluster
     }

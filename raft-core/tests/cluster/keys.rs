@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use raft_core::error::{KeyLimitsError, ProposeError};
+use raft_core::command::KeyedRequest;
+use raft_core::error::{KeyLimitsError, ProposeError, UpgradeError};
 use raft_core::{Applied, Node};
 use telegraph_test_support::until;
 use tokio::time::sleep;
@@ -24,7 +25,7 @@ fn replayed(first: &Applied) -> Applied {
 
 #[tokio::test(start_paused = true)]
 async fn a_full_table_of_keys_refuses_only_new_keys_until_the_oldest_has_had_its_time() {
-    let cluster = Cluster::simulated(|_| {}).await;
+    let cluster = Cluster::simulated_with_old_rules().await;
     let (leader, node) = (cluster.leader().await, cluster.node(cluster.follower().await));
     let before = once(&node, 0).await.unwrap();
     node.set_key_limits(2, 8 * SECOND, TIMEOUT).await.unwrap();
@@ -72,7 +73,7 @@ async fn keys_survive_a_snapshot_an_election_and_a_restart() {
 
 #[tokio::test(start_paused = true)]
 async fn only_the_first_limits_need_every_member() {
-    let cluster = Cluster::simulated(|_| {}).await;
+    let cluster = Cluster::simulated_with_old_rules().await;
     let (node, away) = (cluster.node(cluster.leader().await), cluster.follower().await);
     for (keys, keep_for) in [(0, HOUR), (u32::MAX, HOUR), (1, Duration::ZERO), (1, Duration::MAX)] {
         let refused = node.set_key_limits(keys, keep_for, TIMEOUT).await;
@@ -90,7 +91,7 @@ async fn only_the_first_limits_need_every_member() {
 
 #[tokio::test(start_paused = true)]
 async fn keys_that_are_kept_as_sessions_leave_room_for_sessions() {
-    let cluster = Cluster::simulated(|_| {}).await;
+    let cluster = Cluster::simulated_with_old_rules().await;
     let id = cluster.follower().await;
     let first = once(&cluster.node(id), 0).await.unwrap();
     cluster.agree_on(&["0".to_owned()]).await;
@@ -113,4 +114,58 @@ async fn keys_that_are_kept_as_sessions_leave_room_for_sessions() {
     assert_eq!(sample(&cluster, id, "raft_sessions_room"), 4096.0);
     assert_eq!(once(&node, 0).await.unwrap(), replayed(&first));
     node.open_session(SECOND).await.unwrap().propose("more", SECOND).await.unwrap();
+}
+
+async fn request(node: &Node, key: &str, request: &'static str) -> Result<Applied, ProposeError> {
+    node.propose_request(KeyedRequest::new(key, request), request, TIMEOUT).await
+}
+
+#[test]
+fn the_hash_of_a_request_is_pinned() {
+    assert_eq!(KeyedRequest::new("any", "order 17").hash, 0x0bcc_920e_3938_c1b8);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_keys_from_after_the_finished_upgrade_refuse_another_request() {
+    let cluster = Cluster::simulated_with_old_rules().await;
+    let leader = cluster.node(cluster.leader().await);
+    let away = cluster.follower().await;
+    let old = request(&leader, "old", "one").await.unwrap();
+    cluster.halt(away).await;
+    let refused = leader.finish_upgrade(SECOND).await;
+    assert!(matches!(refused, Err(UpgradeError::Unreachable(id)) if id == away), "{refused:?}");
+    assert!(!leader.is_upgrade_finished());
+    cluster.start(away).await;
+    let node = cluster.node(away);
+    node.finish_upgrade(TIMEOUT).await.unwrap();
+
+    assert_eq!(request(&node, "old", "other").await.unwrap(), replayed(&old));
+    let new = request(&node, "new", "two").await.unwrap();
+    assert!(!new.replayed && request(&node, "new", "two").await.unwrap().replayed);
+    let refused = request(&node, "new", "other").await;
+    assert!(
+        matches!(refused, Err(ProposeError::KeyReused { position }) if position == new.position)
+    );
+    assert_eq!(node.propose_once("new", "other", TIMEOUT).await.unwrap(), replayed(&new));
+    cluster.agree_on(&["one", "two"].map(str::to_owned)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_does_not_age_while_its_command_waits_for_a_quorum_but_does_afterwards() {
+    let cluster = Cluster::simulated(|_| {}).await;
+    let leader = cluster.leader().await;
+    let node = cluster.node(leader);
+    node.set_key_limits(1, 15 * SECOND, TIMEOUT).await.unwrap();
+    sleep(3 * SECOND).await;
+    cluster.halt_each((1..=3).filter(|id| *id != leader)).await;
+    assert!(once(&node, 1).await.unwrap_err().may_have_happened());
+    sleep(20 * SECOND).await;
+    cluster.start(leader % 3 + 1).await;
+    cluster.insist(leader, "back").await;
+    assert!(matches!(once(&node, 2).await, Err(ProposeError::Overloaded)));
+    assert!(node.storage_health().lacks_room_for_keys);
+    assert!(once(&node, 1).await.unwrap().replayed);
+    sleep(15 * SECOND).await;
+    assert!(!node.storage_health().lacks_room_for_keys);
+    once(&node, 2).await.unwrap();
 }

@@ -81,7 +81,7 @@ mod tests {
 
     fn applied(reply: &'static [u8]) -> Applied {
         let position = Position { term: 2, index: 7 };
-        Applied { position, reply: reply.into(), replayed: false }
+        Applied::new(position, reply.into(), false)
     }
 
     #[test]

@@ -18,12 +18,15 @@ pub struct Applied {
     /// True if the command's session had already applied it, at `position`. `reply` is then the
     /// original reply.
     pub replayed: bool,
+    /// Whether a replayed [`KeyedRequest`](crate::request::KeyedRequest) has the hash of the first
+    /// one. It is `None` if the cluster has kept no hash.
+    pub is_same_request: Option<bool>,
 }
 
 impl Applied {
     /// Creates an outcome.
     #[must_use]
     pub fn new(position: Position, reply: Bytes, replayed: bool) -> Applied {
-        Applied { position, reply, replayed }
+        Applied { position, reply, replayed, is_same_request: None }
     }
 }

@@ -5,6 +5,7 @@ use thiserror::Error;
 use crate::answer::ReplyError;
 use crate::codec::Unencodable;
 use crate::member::{Member, NodeId};
+use crate::position::Position;
 use crate::schema::SchemaChange;
 use crate::stop_reason::StopReason;
 
@@ -99,6 +100,16 @@ pub enum ProposeError {
         /// Maximum number of levels. Types with very large stack frames reach fewer.
         limit: u32,
     },
+    /// The key of a [`KeyedRequest`](crate::request::KeyedRequest) was used for a request with
+    /// another hash. This one was not applied.
+    #[error(
+        "the key was used for a different request, which was applied at {position}. If this is a \
+         retry, send it exactly as before"
+    )]
+    KeyReused {
+        /// Position of the first command.
+        position: Position,
+    },
 }
 
 impl ProposeError {
@@ -114,6 +125,7 @@ impl ProposeError {
             ProposeError::NotLeader { .. }
             | ProposeError::TooLarge { .. }
             | ProposeError::TooDeep { .. }
+            | ProposeError::KeyReused { .. }
             | ProposeError::Overloaded
             | ProposeError::LowDisk
             | ProposeError::VersionNotReadable { .. }

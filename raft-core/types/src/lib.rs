@@ -34,6 +34,7 @@ pub mod limits;
 pub mod member;
 pub mod position;
 pub mod read_level;
+pub mod request;
 pub mod schema;
 pub mod stop_reason;
 pub mod tls;

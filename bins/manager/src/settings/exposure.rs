@@ -9,6 +9,7 @@ impl Settings {
     pub(crate) fn exposure(&self) -> Result<Exposure, ConfigError> {
         let mut exposure = Exposure::default();
         exposure.client_addresses.clone_from(&self.client_addresses);
+        exposure.no_fence = self.no_fence.unwrap_or(false);
         exposure.never_votes = self.never_votes.unwrap_or(false);
         exposure.needs_discovery = self.discovery_listen.is_some();
         exposure

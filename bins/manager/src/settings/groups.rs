@@ -5,7 +5,7 @@ use clap::Arg;
 /// Puts a setting under its heading, and returns any other argument unchanged.
 pub(crate) fn with_heading(arg: Arg) -> Arg {
     let heading = match arg.get_long().unwrap_or_default() {
-        "name" | "bootstrap-expect" | "never-votes" => "Cluster",
+        "name" | "bootstrap-expect" | "never-votes" | "no-fence" => "Cluster",
         "advertise" | "client-address" | "raft-listen" | "rest-listen" | "operations-listen"
         | "discovery-listen" | "socket-dir" => "Addresses",
         "discovery-dns" | "discovery-host" | "discovery-scan" => "Finding the other managers",

@@ -85,7 +85,9 @@ fn messages(method: &str, good: &RenewRequest) -> Vec<(&'static str, Vec<u8>, u1
         ],
         own if own.contains(".TrustService/")
             || own.contains(".ClockService/")
-            || own.contains(".BackupService/") =>
+            || own.contains(".BackupService/")
+            || own.contains(".BackupStreamService/")
+            || own.contains(".UpgradeService/") =>
         {
             vec![("only at the owner's socket", Vec::new(), UNIMPLEMENTED)]
         }

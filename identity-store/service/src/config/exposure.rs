@@ -18,6 +18,8 @@ pub struct Exposure {
     pub client_addresses: Vec<String>,
     /// Whether the manager stays a standby. One that has a vote already keeps it.
     pub never_votes: bool,
+    /// Whether the manager serves clients even if its data differs from that of a majority.
+    pub no_fence: bool,
     /// Whether no new cluster is formed while the directory of the scheduled backups holds any.
     pub waits_for_restore: bool,
     /// Whether the start fails if the address for discovery is taken. Otherwise it only warns.

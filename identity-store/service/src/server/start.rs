@@ -77,6 +77,8 @@ pub(super) fn node(config: &ManagerConfig, exposure: &Exposure) -> NodeBuilder {
     let readable_version = Command::NEWEST_VERSION;
     let node = NodeBuilder::from(raft_core::Config { readable_version, ..config.node.clone() });
     let guarded = config.backups.as_ref().filter(|_| exposure.waits_for_restore);
+    // The directory has no use for the new rules of keys, which would only end a rollback.
+    let node = node.keep_old_rules(true).no_fence(exposure.no_fence);
     wait_for_restore(node.never_votes(exposure.never_votes), PROGRAM, guarded)
 }
 

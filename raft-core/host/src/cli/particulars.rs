@@ -4,22 +4,22 @@ use std::path::PathBuf;
 
 use clap::Args;
 use raft_core::Config;
-use raft_core_ops::backup::catalogue::Content;
 use raft_core_ops::commands::particulars::{Destination, NewNode, Particulars, Target};
 use raft_core_ops::program::Program;
 
+use crate::application::Application;
 use crate::service::MACHINE_FILES;
 use crate::settings::{Credentials, DataDir, NodeSettings};
 
-pub(super) fn of(program: Program) -> Particulars {
+pub(super) fn of(application: &dyn Application) -> Particulars {
     Particulars {
-        program,
+        program: application.program(),
         machine_files: &MACHINE_FILES,
-        content: Content::of_any_service,
+        content: application.backup_content(),
         warn_of_backup: |text| tracing::warn!(target: "raft_core_host::cli::data", "{text}"),
         audit_log: None,
-        clock_consequence: "All leases, timers and idempotency keys that would have expired \
-            meanwhile expire at once.",
+        clock_consequence: "All leases and timers that would have expired meanwhile expire at \
+            once. So do idempotency keys from before `upgrade finish`.",
         clock_needs_yes: false,
         after_new_voters: None,
         after_restore: None,

@@ -14,13 +14,14 @@ use axum::routing::{MethodRouter, get, post};
 use bytes::Bytes;
 use raft_core::command::codec::{self, Variants};
 use raft_core::command::schema::Checksum;
-use raft_core::command::{Handle, IdempotencyKey, Protocol};
+use raft_core::command::{Handle, IdempotencyKey, KeyedRequest, Protocol};
 use raft_core::error::{CommandError, ProposeError};
-use raft_core::{Answer, Position, ReadLevel};
+use raft_core::{Answer, Applied, ReadLevel};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::gateway::canonical::canonical;
 use crate::gateway::changes::changes;
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::state::Gateway;
@@ -98,7 +99,10 @@ impl<S: Service> Calls<S> {
         let (node, timeout) = (calls.handle.node(), calls.gateway.timeout);
         let key = idempotency_key(&caller, &headers)?;
         let applied = match key {
-            Some(key) => Box::pin(node.try_propose_once(key, command.clone(), timeout)).await,
+            Some(key) => {
+                let request = KeyedRequest::new(key, canonical(without_bom(&body)));
+                Box::pin(node.try_propose_hashed(request, command.clone(), timeout)).await
+            }
             None => Box::pin(node.propose(command.clone(), timeout)).await,
         };
         if let (Err(ProposeError::ReplyForgotten), Some(key)) = (&applied, key)
@@ -107,8 +111,8 @@ impl<S: Service> Calls<S> {
             return Err(calls.explain(ProposeError::ReplyForgotten).at(first));
         }
         let applied = applied.map_err(|error| calls.explain(error))?;
-        if applied.replayed {
-            calls.check_repetition(applied.position, &command).await?;
+        if applied.replayed && applied.is_same_request != Some(true) {
+            calls.check_repetition(&applied, &command).await?;
         }
         respond(&applied.answer::<ReplyOf<S>>().map_err(CommandError::from)?, Kind::UnreadableReply)
     }
@@ -171,25 +175,36 @@ impl<S: Service> Calls<S> {
             .ok_or_else(|| Kind::BadRequest.because("the query is nested too deeply"))
     }
 
-    /// Fails if the key was first used for another command, as long as the log still has that.
+    /// Judges a repeated key whose hash is unknown or differs. While the log has the first command,
+    /// the commands decide, because two texts can mean the same.
     async fn check_repetition(
         &self,
-        at: Position,
+        replay: &Applied,
         again: &raft_core::Command,
     ) -> Result<(), Problem> {
         let (node, timeout) = (self.handle.node(), self.gateway.timeout);
+        let at = replay.position;
         let reached = node.wait_for_read(ReadLevel::AtLeast(at), timeout).await;
         reached.map_err(|error| Kind::OutcomeUnknown.because(error))?;
-        let first = node.command_at(at, timeout).await;
-        let first = first.filter(|first| !first.is_void() && first.payload != again.payload);
-        match first.and_then(|first| self.identity(first.version, &first.payload)) {
-            Some(first) if Some(first) != self.identity(again.version, &again.payload) => {
-                let detail =
-                    "this Idempotency-Key was used for a different command; send a new key";
-                Err(Kind::KeyReused.because(detail).at(at))
+        let first = node.command_at(at, timeout).await.filter(|first| !first.is_void());
+        let is_same_command = first.and_then(|first| {
+            if first.payload == again.payload {
+                return Some(true);
             }
-            _ => Ok(()),
+            let first = self.identity(first.version, &first.payload)?;
+            Some(Some(first) == self.identity(again.version, &again.payload))
+        });
+        if is_same_command.or(replay.is_same_request) == Some(false) {
+            let detail = "a different request was applied under this Idempotency-Key, at \
+                          `position`. If this was meant as its retry, the command has already \
+                          happened, so do not repeat it under another key";
+            return Err(Kind::KeyReused.because(detail).at(at));
         }
+        // No typed reply is empty.
+        if replay.reply.is_empty() {
+            return Err(self.explain(ProposeError::ReplyForgotten).at(at));
+        }
+        Ok(())
     }
 
     /// Returns what equal commands have in common, even if hash maps or an earlier release give
@@ -253,8 +268,7 @@ pub(super) fn parse<T: DeserializeOwned>(
     if body.starts_with(b"\xff\xfe") || body.starts_with(b"\xfe\xff") {
         return Err(Kind::BadRequest.because("the body is in UTF-16; send it in UTF-8"));
     }
-    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
-    let mut json = serde_json::Deserializer::from_slice(body);
+    let mut json = serde_json::Deserializer::from_slice(without_bom(body));
     let mut unknown = None;
     let mut note = |path: serde_ignored::Path<'_>| {
         // The path also has a question mark for each option and newtype.
@@ -280,6 +294,10 @@ pub(super) fn parse<T: DeserializeOwned>(
         )));
     }
     json.end().map(|()| value).map_err(|error| Kind::BadRequest.because(error))
+}
+
+fn without_bom(body: &[u8]) -> &[u8] {
+    body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body)
 }
 
 fn respond(answer: &Answer<impl Serialize>, failure: Kind) -> Result<Response, Problem> {

@@ -89,7 +89,7 @@ impl Gateway {
     }
 
     /// Waits until this node has applied a position that a caller has named in `parameter`. One
-    /// that the cluster has not reached is refused at once.
+    /// that the cluster has not reached, or of another history, is refused at once.
     pub(super) async fn reach(&self, parameter: &str, text: &str) -> Result<Position, Problem> {
         let wrong = |why| Kind::BadRequest.because(format!("`{parameter}` {why}"));
         let wanted = text.trim().to_uppercase().parse();
@@ -105,6 +105,12 @@ impl Gateway {
                     }
                 }
             }
+        }
+        if node.is_foreign_position(wanted) {
+            return Err(Kind::Gap.because(format!(
+                "`{parameter}` names a position that a restore has lost, or one of an earlier \
+                 installation. Query the state without it, and use the position of that answer"
+            )));
         }
         Ok(wanted)
     }

@@ -42,7 +42,7 @@ async fn a_bad_request_is_refused_with_its_cause_and_the_node_goes_on() {
             ("queries", &json!({"Like": "x".repeat(70_000)}).to_string(), 413, "too_large"),
             ("queries", r#""Panic""#, 500, "query_failed"),
             ("queries?at_least=5", r#""All""#, 400, "at_least"),
-            ("queries?at_least=T9-I999", r#""All""#, 400, "not reached"),
+            ("queries?at_least=T99999999999999-I999", r#""All""#, 400, "not reached"),
             ("queries?max_age=soon", r#""All""#, 400, "max_age"),
             ("queries?maxage=1s", r#""All""#, 400, "maxage"),
             ("changes", "", 405, "method"),

@@ -4,7 +4,7 @@ use serde_json::json;
 use telegraph_test_support::until;
 
 use crate::mounted::{MIB, Room};
-use crate::support::{Node, STORES, Site, refused, send};
+use crate::support::{Node, STORES, Site, ok, refused, send};
 
 /// Starts a node with 35 MB of such commands in its log, and leaves 4 % of its volume free.
 async fn cramped(site: &Site, command: &str) -> (Room, Node) {
@@ -35,13 +35,14 @@ async fn a_node_with_a_small_state_purges_its_log_and_takes_writes_again() {
 
 #[tokio::test]
 #[ignore = "needs root: .ci/run root-tests"]
-async fn a_state_that_does_not_fit_is_not_written_and_status_shows_the_refusal() {
+async fn a_state_that_does_not_fit_refuses_all_but_the_command_that_shrinks_it() {
     let site = Site::new("memory");
     let (room, node) = cramped(&site, "Add").await;
     until("the attempt", async || node.log().contains("does not fit")).await;
     site.ends("status --data-dir n0", 0, "changes are refused");
     refused(node.post("commands", json!({"Add": "b"})), 503, "low disk").await;
     node.until_metric("raft_snapshots_without_room_total 0").await;
-    room.clear();
+    ok(node.keyed("clear", json!("Clear"))).await;
+    until("space from the log", async || room.free_bytes() > 20 * MIB).await;
     node.add("b").await;
 }

@@ -6,6 +6,7 @@
 mod calls;
 mod cluster;
 mod feed;
+mod fence;
 mod limits;
 mod low_disk;
 #[allow(dead_code, reason = "the tests of raft-core use the rest")]
@@ -14,6 +15,7 @@ mod mounted;
 mod program;
 mod recovery;
 mod releases;
+mod retries;
 mod settings;
 mod support;
 mod tokens;

@@ -28,6 +28,7 @@ enum Command {
     Grid,
     Internal,
     Panic,
+    Clear,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -66,6 +67,9 @@ struct Flags {
     /// Number of entries between two snapshots.
     #[arg(long)]
     snapshot_after: Option<u64>,
+    /// Form a cluster as raft-core 0.1.1 does.
+    #[arg(long)]
+    old_rules: bool,
     /// A flag whose name the host has taken in a later release.
     #[arg(long)]
     never_votes: Option<String>,
@@ -84,7 +88,14 @@ impl StateMachine for InMemory {
     type Command = Command;
     type Reply = Reply;
 
+    fn frees_space(command: &Command) -> bool {
+        matches!(command, Command::Clear)
+    }
+
     fn apply(&mut self, command: Command, _: &Context) -> Reply {
+        if let Command::Clear = command {
+            self.0.clear();
+        }
         let Command::Add(note) = command else { return without_state(command) };
         self.0.push(note);
         Reply::Count(self.0.len() as u64)
@@ -108,7 +119,9 @@ impl RedbMachine for InTables {
     fn apply(&mut self, command: Command, _: &Context) -> Result<Reply, MachineError> {
         let Command::Add(note) = command else { return Ok(without_state(command)) };
         let count = self.notes.iter().count() as u64 + 1;
-        self.notes.insert(&count, &note)?;
+        if std::env::var("LOSES").as_ref() != Ok(&note) {
+            self.notes.insert(&count, &note)?;
+        }
         Ok(Reply::Count(count))
     }
 }
@@ -139,7 +152,7 @@ where
     host.flags::<Flags>()
         .configure(|builder, flags| match flags.snapshot_after {
             Some(entries) => builder.configure(|config| config.snapshot_after_entries = entries),
-            None => builder,
+            None => builder.keep_old_rules(flags.old_rules),
         })
         .routes(move |node, _| {
             Router::new().route("/add", add(node)).route("/who", get(who)).route("/hang", hang())

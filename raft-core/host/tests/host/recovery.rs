@@ -17,7 +17,7 @@ async fn back_up_and_lose(site: &Site) {
 }
 
 /// Repeats a command until it succeeds and prints some words.
-async fn until_said(site: &Site, arguments: &str, words: &str) {
+pub(crate) async fn until_said(site: &Site, arguments: &str, words: &str) {
     until(words, async || matches!(site.run(arguments), (0, text) if text.contains(words))).await;
 }
 

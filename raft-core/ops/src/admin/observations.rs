@@ -12,11 +12,11 @@ use telegraph_proto::admin::Check;
 use crate::clock::{unix_ms, utc};
 use crate::program::Program;
 
+/// Name of the observation that a node is fenced.
+pub(crate) const FENCE: &str = "fence";
+
 /// Name of the observation that [`hold`] returns.
 pub const HOLD: &str = "restore";
-
-/// Name of the observation that says whether an older `VERSION` can still start. It is no problem.
-pub const ROLLBACK: &str = "rollback";
 
 /// Returns the observations that every service has.
 pub fn of(node: &Node, program: Program) -> Vec<Check> {
@@ -106,7 +106,7 @@ fn rollback(node: &Node) -> Option<Check> {
         ),
         None => "unknown, because the last snapshot does not record its VERSION".into(),
     };
-    Some(Check { name: ROLLBACK.into(), is_met: true, detail })
+    Some(Check { name: "rollback".into(), is_met: true, detail })
 }
 
 fn versions(node: &Node) -> Option<Check> {
@@ -120,7 +120,7 @@ fn versions(node: &Node) -> Option<Check> {
     (!older.is_empty()).then(|| Check { name: "version".into(), is_met: false, detail })
 }
 
-fn alarms(health: StorageHealth, Program { noun, .. }: Program) -> Vec<Check> {
+fn alarms(health: StorageHealth, Program { name, noun, .. }: Program) -> Vec<Check> {
     let mut raised = Vec::new();
     let mut raise = |name: &str, detail: &str| {
         raised.push(Check { name: name.into(), is_met: false, detail: detail.into() });
@@ -136,8 +136,9 @@ fn alarms(health: StorageHealth, Program { noun, .. }: Program) -> Vec<Check> {
     if health.refuses_proposals {
         raise("disk", &format!("changes are refused until most {noun}s have space"));
     }
-    // The check `applied` reports a fence.
-    if health.replica_differs && !health.is_fenced {
+    if health.is_fenced {
+        raise(FENCE, "its data differs from a majority's: start it with an empty data directory");
+    } else if health.replica_differs {
         let detail = format!(
             "differs from the leader's. Rebuild a {noun} that is fenced. If none is, no majority \
              has agreed: back up every {noun}, and see Diverged replicas in the operations guide"
@@ -153,9 +154,10 @@ fn alarms(health: StorageHealth, Program { noun, .. }: Program) -> Vec<Check> {
         raise("snapshot", detail);
     }
     if health.lacks_strict_mode {
-        let detail = "the tables are not in strict mode, so keys may sort wrongly; call \
-                      `Node::enable_strict_mode` once all members are upgraded and running";
-        raise("tables", detail);
+        let detail = format!(
+            "they are not in strict mode, so keys may sort wrongly; run `{name} upgrade strict`"
+        );
+        raise("tables", &detail);
     }
     if health.lacks_room_for_keys {
         raise("keys", "there is no room for new idempotency keys until older ones have expired");

@@ -16,6 +16,8 @@ pub enum Content {
     Empty(&'static str),
     /// Data that this program cannot read.
     Foreign(String),
+    /// Data of a replica that has differed from a majority.
+    Fenced(String),
 }
 
 /// A program's way to find out what a backup holds.
@@ -56,6 +58,7 @@ impl fmt::Display for Content {
             Content::Data(words) => f.write_str(words),
             Content::Empty(words) => write!(f, "EMPTY: {words}"),
             Content::Foreign(words) => write!(f, "FOREIGN: {words}"),
+            Content::Fenced(words) => write!(f, "FENCED: {words}"),
         }
     }
 }
@@ -68,12 +71,12 @@ pub fn counted(count: u64, noun: &str) -> String {
 impl Backup {
     /// Verifies a file, and looks into it. Blocks.
     pub(crate) fn read(file: &Path, content: ReadContent) -> anyhow::Result<Backup> {
-        Ok(Backup {
-            file: file.into(),
-            summary: verify_backup(file)?,
-            content: content(BackupContents::open(file)?)?,
-            origin: BackupOrigin::of(file)?,
-        })
+        let summary = verify_backup(file)?;
+        let content = match content(BackupContents::open(file)?)? {
+            Content::Data(words) if summary.is_fenced => Content::Fenced(words),
+            other => other,
+        };
+        Ok(Backup { file: file.into(), summary, content, origin: BackupOrigin::of(file)? })
     }
 
     pub(crate) fn time(&self) -> String {
@@ -83,6 +86,9 @@ impl Backup {
     /// Returns the reason to think that the operator has chosen the wrong file, in view of the
     /// backups beside it and in the node's own `location`. Blocks.
     pub(crate) fn doubt(&self, location: Option<&Path>, content: ReadContent) -> Option<String> {
+        if self.summary.is_fenced {
+            return Some(format!("{self} is of a replica whose data differed from a majority's."));
+        }
         let mut files = backups_beside(&self.file);
         files.extend(location.and_then(|it| backups_below(it).ok()).unwrap_or_default());
         let with_origin = |file: PathBuf| Some((BackupOrigin::of(&file).ok()?, file));

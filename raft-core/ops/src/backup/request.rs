@@ -26,6 +26,17 @@ use crate::program::Program;
 /// Empty file whose time is that of the last backup on request.
 pub const BACKED_UP: &str = "admin.backed-up";
 
+/// What the operator wants a backup to hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Extent {
+    /// The last snapshot, and the log after it.
+    Usual,
+    /// The same, and the node must be stopped.
+    WholeLog,
+    /// Only a snapshot that the running node writes for it.
+    NewSnapshot,
+}
+
 /// Backs up a node. Of a stopped one, the whole log is taken. A running one sends its last snapshot
 /// and its log, at most `limit` bytes a second, and `progress` gets the copied and the total bytes.
 /// If the node refuses, the error is its `tonic::Status`.
@@ -33,26 +44,30 @@ pub async fn back_up(
     program: Program,
     data_dir: PathBuf,
     file: PathBuf,
-    whole_log: bool,
+    extent: Extent,
     limit: Option<u64>,
     mut progress: impl FnMut(u64, u64) + Send + 'static,
     warn: fn(&str),
 ) -> anyhow::Result<BackupSummary> {
     let noun = program.noun;
     let node = match channel(&data_dir, program).await {
-        Ok(_) if whole_log => anyhow::bail!(
+        Ok(_) if extent == Extent::WholeLog => anyhow::bail!(
             "--whole-log is for a stopped {noun}, and this one is running; stop it, or omit the \
              flag"
         ),
         Ok(channel) => channel,
         Err(error) if !error.is_absent() && !is_stopped(&data_dir) => return Err(error.into()),
+        Err(_) if extent == Extent::NewSnapshot => {
+            anyhow::bail!("--snapshot needs a running {noun}; start it, or omit the flag")
+        }
         Err(_) => {
             // The committed position on disk lags behind the writes that were acknowledged.
             return Ok(spawn_blocking(move || backup(&data_dir, &file, Tail::Whole)).await??);
         }
     };
     check_destination(&file)?;
-    let Begun { source, warning, audit_id } = Box::pin(begin(node.clone(), program)).await?;
+    let Begun { source, warning, audit_id } =
+        Box::pin(begin(node.clone(), program, extent)).await?;
     warning.iter().for_each(|text| warn(text));
     let began = Instant::now();
     let mut pace = move |copied: u64, all: u64| {
@@ -67,7 +82,9 @@ pub async fn back_up(
             }
             Source::Snapshot { term } => backup_newest_snapshot(&data_dir, term, &file, &mut pace)?,
         };
-        if let Err(error) = note_backup(&data_dir) {
+        if !summary.is_fenced
+            && let Err(error) = note_backup(&data_dir)
+        {
             warn(&format!("the {noun}'s metrics do not show this backup: {error}"));
         }
         Ok(summary)
@@ -96,27 +113,30 @@ enum Source {
         chunks: Box<Streaming<BackupChunk>>,
         estimated_bytes: u64,
     },
-    /// A new snapshot in the directory of a node that is older than 0.1.2.
+    /// A new snapshot in the node's directory.
     Snapshot {
         term: u64,
     },
 }
 
-async fn begin(node: Channel, program: Program) -> Result<Begun, Status> {
-    match BackupStreamServiceClient::new(node.clone()).read_backup(ReadBackupRequest {}).await {
-        Ok(reply) => {
-            let mut chunks = Box::new(reply.into_inner());
-            let BackupChunk { estimated_bytes, warning, audit_id, .. } =
-                chunks.message().await?.unwrap_or_default();
-            Ok(Begun { source: Source::Stream { chunks, estimated_bytes }, warning, audit_id })
+async fn begin(node: Channel, program: Program, extent: Extent) -> Result<Begun, Status> {
+    if extent != Extent::NewSnapshot {
+        match BackupStreamServiceClient::new(node.clone()).read_backup(ReadBackupRequest {}).await {
+            Ok(reply) => {
+                let mut chunks = Box::new(reply.into_inner());
+                let BackupChunk { estimated_bytes, warning, audit_id, .. } =
+                    chunks.message().await?.unwrap_or_default();
+                let source = Source::Stream { chunks, estimated_bytes };
+                return Ok(Begun { source, warning, audit_id });
+            }
+            // The node is older than 0.1.2.
+            Err(status) if status.code() == Code::Unimplemented => {}
+            Err(status) => return Err(status),
         }
-        Err(status) if status.code() == Code::Unimplemented => {
-            let (taken, audit_id) = take_snapshot(node).await?;
-            let warning = (!taken.is_current).then(|| without_leader(program));
-            Ok(Begun { source: Source::Snapshot { term: taken.term }, warning, audit_id })
-        }
-        Err(status) => Err(status),
     }
+    let (taken, audit_id) = take_snapshot(node).await?;
+    let warning = (!taken.is_current).then(|| without_leader(program));
+    Ok(Begun { source: Source::Snapshot { term: taken.term }, warning, audit_id })
 }
 
 /// Has the node take a snapshot. Also returns an id, if the node wants to know the outcome.

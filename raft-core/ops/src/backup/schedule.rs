@@ -31,6 +31,10 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
 /// two round trips, of at most 2 s each.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Age at which a manager's snapshot is renewed: a week. Deleted accounts stay in every backup
+/// until the next snapshot, which a quiet cluster would not write for months.
+const SNAPSHOT_AGE_MS: u64 = 7 * 24 * 3600 * 1000;
+
 /// Pause before a failed backup is tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
@@ -73,6 +77,7 @@ pub enum Notice<'a> {
 #[derive(Clone)]
 struct Owner {
     prefix: String,
+    started_unix_ms: u64,
     report: Arc<dyn Fn(Notice<'_>) + Send + Sync>,
 }
 
@@ -92,7 +97,11 @@ pub async fn run(
     name: &str,
     report: impl Fn(Notice<'_>) + Send + Sync + 'static,
 ) {
-    let owner = Owner { prefix: format!("{name}-"), report: Arc::new(report) };
+    let owner = Owner {
+        started_unix_ms: clock::unix_ms(),
+        prefix: format!("{name}-"),
+        report: Arc::new(report),
+    };
     let (mut is_reported, mut status) = (false, node.watch_status());
     // A node that belongs to no cluster yet has nothing to save.
     if status.wait_for(|status| status.applied.index > 0).await.is_err() {
@@ -162,6 +171,12 @@ async fn make_if_due(
     let surplus = (existing.len() + 1).saturating_sub(schedule.keep);
     for (old, _) in existing.iter().take(surplus) {
         fs::remove_file(old).map_err(|error| format!("{}: {error}", old.display()))?;
+    }
+    // The snapshot of a typed service could end its rollback.
+    let since_ms = made.snapshot.map_or(owner.started_unix_ms, |snapshot| snapshot.time_unix_ms);
+    let is_old = made.time_unix_ms.saturating_sub(since_ms) > SNAPSHOT_AGE_MS;
+    if is_old && node.stored_versions().is_none() {
+        node.take_snapshot().await.map_err(|error| error.to_string())?;
     }
     Ok(schedule.every)
 }

@@ -25,17 +25,14 @@ pub type Chunks = BoxStream<'static, Result<BackupChunk, Status>>;
 /// Begins a backup, and returns its chunks. `timeout` limits the wait for a quorum.
 pub async fn send(
     node: &Node,
-    program @ Program { noun, .. }: Program,
+    program: Program,
     timeout: Duration,
     audit_id: Option<String>,
 ) -> Result<Chunks, Status> {
     let backup = Box::pin(node.begin_backup(timeout)).await.map_err(refused)?;
-    let warning = backup.unconfirmed().map(|why| match why {
-        ReadError::Fenced => {
-            format!("this {noun} is fenced: keep this backup to find the cause, not to restore it")
-        }
-        _ => without_leader(program),
-    });
+    // The head of the backup tells of a fence.
+    let unconfirmed = backup.unconfirmed().filter(|why| !matches!(why, ReadError::Fenced));
+    let warning = unconfirmed.map(|_| without_leader(program));
     let estimated_bytes = backup.estimated_bytes();
     let first = BackupChunk { data: Vec::new(), estimated_bytes, warning, audit_id };
     // One chunk is prepared while the last is sent.
@@ -79,7 +76,7 @@ pub(super) struct Incoming<P> {
     unread: Cursor<Vec<u8>>,
     received_bytes: u64,
     estimated_bytes: u64,
-    /// Gets the received and the total bytes, which are equal at the end.
+    /// Gets the received and the total bytes, which are equal only at the end.
     progress: P,
 }
 
@@ -100,7 +97,7 @@ impl<P: FnMut(u64, u64)> Read for Incoming<P> {
                 return Ok(0);
             };
             self.received_bytes += chunk.data.len() as u64;
-            (self.progress)(self.received_bytes, self.estimated_bytes.max(self.received_bytes));
+            (self.progress)(self.received_bytes, self.estimated_bytes.max(self.received_bytes + 1));
             self.unread = Cursor::new(chunk.data);
         }
         self.unread.read(to)

@@ -12,7 +12,7 @@ use raft_core::offline::backup::{BackupSummary, backup_before};
 use serde_json::{Value, json};
 
 use crate::admin::query::refusal;
-use crate::backup::request::back_up;
+use crate::backup::request::{Extent, back_up};
 use crate::cli::output::result;
 use crate::commands::particulars::{Particulars, Target};
 
@@ -34,6 +34,10 @@ pub struct BackupArgs<T: Target> {
     /// Of a stopped member, leave out the entry at this position and all later ones.
     #[arg(long, value_name = "POSITION", conflicts_with = "whole_log")]
     before: Option<Position>,
+    /// Have the running member write a new snapshot, and copy only that. Such a backup has no
+    /// deleted data, but the snapshot can end a rollback.
+    #[arg(long, conflicts_with_all = ["whole_log", "before"])]
+    snapshot: bool,
 }
 
 /// Number of bytes: `500k`, `20M`, `1G`.
@@ -52,18 +56,26 @@ impl FromStr for BytesFlag {
 impl<T: Target> BackupArgs<T> {
     pub(super) async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
         let &Particulars { program, warn_of_backup: warn, .. } = of;
-        let Self { file, target, limit, whole_log, before } = self;
+        let Self { file, target, limit, whole_log, before, snapshot } = self;
+        let extent = match (whole_log, snapshot) {
+            (true, _) => Extent::WholeLog,
+            (_, true) => Extent::NewSnapshot,
+            _ => Extent::Usual,
+        };
         let from = target.data_dir()?;
         let limit = limit.map(|BytesFlag(bytes)| bytes);
         let made = match before {
             Some(position) => backup_before(&from, &file, position)?,
-            None => back_up(program, from, file.clone(), whole_log, limit, progress_bar(), warn)
+            None => back_up(program, from, file.clone(), extent, limit, progress_bar(), warn)
                 .await
                 .map_err(|error| match error.downcast::<tonic::Status>() {
                     Ok(status) => refusal(program, &status),
                     Err(other) => other,
                 })?,
         };
+        if made.is_fenced {
+            warn("this replica is fenced: keep the backup to find the cause, not to restore it");
+        }
         let text = format!("Wrote {} with the state up to {}.", file.display(), made.last);
         result(target.wants_json(), &describe(&file, &made), &text);
         Ok(ExitCode::SUCCESS)

@@ -68,6 +68,8 @@ fn warn(oldest_first: &[Backup], installations: usize) {
     if oldest_first.last().is_some_and(|it| !it.content.is_data())
         && let Some(better) = oldest_first.iter().rfind(|it| it.content.is_data())
     {
-        warning(&format!("the last backup has no data. The newest backup with data is {better}."));
+        warning(&format!(
+            "the last backup has no usable data. The newest backup with data is {better}."
+        ));
     }
 }

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::ensure;
 use clap::Args;
+use raft_core::offline::identity::identity;
 use raft_core::offline::log::verify_log;
 use raft_core::offline::recover::recover_only;
 use raft_core::offline::restore::{Restore, Restored, restore};
@@ -37,6 +38,9 @@ pub struct RecoverArgs<D: Destination> {
     /// with their data. Without this, nothing is changed.
     #[arg(long)]
     accept_loss: bool,
+    /// Recover although this member is fenced. The new cluster may then have wrong data.
+    #[arg(long)]
+    accept_fenced: bool,
     #[command(flatten)]
     hold: HoldGuard,
     #[command(flatten)]
@@ -78,6 +82,11 @@ impl<D: Destination> RecoverArgs<D> {
             running.is_empty(),
             "{noun}s are running at {running}. If `status` shows a leader there, nothing needs to \
              be recovered. Otherwise stop all {noun}s first"
+        );
+        ensure!(
+            self.accept_fenced || !identity(&config.data_dir).is_ok_and(|it| it.is_fenced),
+            "nothing was changed, because this {noun} is fenced: its data has differed from a \
+             majority's. Recover another one, restore a backup, or add --accept-fenced"
         );
         if !self.accept_loss {
             let last = verify_log(&config.data_dir)?.last.unwrap_or_default();

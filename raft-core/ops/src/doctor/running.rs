@@ -5,6 +5,7 @@ use std::path::Path;
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus};
 
 use crate::admin::membership::name;
+use crate::admin::observations::FENCE;
 use crate::admin::overview;
 use crate::admin::query::{ANSWER_TIMEOUT, LocalNode, NotServing};
 use crate::admin::rivals::RIVAL;
@@ -77,7 +78,7 @@ fn of_cluster<'a>(cluster: &'a ClusterStatus, noun: &str) -> Vec<(&'a str, Findi
         };
         for check in &status.observations {
             let said = format!("{who}: {}", check.detail);
-            let unmet = if check.name == RIVAL { Wrong } else { Doubtful };
+            let unmet = if matches!(&*check.name, RIVAL | FENCE) { Wrong } else { Doubtful };
             findings.push((&check.name, if check.is_met { Fine(said) } else { unmet(said) }));
         }
     }

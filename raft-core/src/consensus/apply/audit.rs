@@ -49,6 +49,11 @@ struct Round {
     outvoted: BTreeMap<NodeId, u64>,
     /// Members that are to lift their fence, until they confirm it.
     pardoned: BTreeSet<NodeId>,
+    /// Whether voters have differed in this term without a majority. Only a verdict ends that,
+    /// because replies can agree by chance.
+    is_disputed: bool,
+    /// Members that got this leader's snapshot since then. They only repeat its side.
+    copies: BTreeSet<NodeId>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -111,6 +116,14 @@ impl Audit {
         }
     }
 
+    /// Records that a member is sent this leader's snapshot.
+    pub(crate) fn note_snapshot(&self, member: NodeId) {
+        let mut round = lock(&self.leader);
+        if round.is_disputed {
+            round.copies.insert(member);
+        }
+    }
+
     /// Counts the reports as the leader `us`, and goes on to the next window when it is time.
     pub(crate) fn step(
         &self,
@@ -156,19 +169,28 @@ impl Round {
             return;
         }
         let trusted = ballots().filter(|(id, it)| {
-            !it.is_fenced && !self.outvoted.contains_key(id) && it.report.kind != 0
+            let is_doubted = self.outvoted.contains_key(id) || self.copies.contains(id);
+            !it.is_fenced && !is_doubted && it.report.kind != 0
         });
         let trusted = Vec::from_iter(trusted.map(|(_, it)| it.report));
         let votes_for = |one: &AuditReport| {
             trusted.iter().filter(|it| it.kind == one.kind && it.checksum == one.checksum).count()
         };
-        let Some(agreed) = trusted.iter().find(|it| is_majority(votes_for(it))) else { return };
+        let Some(agreed) = trusted.iter().find(|it| is_majority(votes_for(it))) else {
+            self.is_disputed |= trusted.iter().any(|one| trusted.iter().any(|it| differ(one, it)));
+            return;
+        };
         for (id, Ballot { report, is_fenced }) in &self.reports {
-            if !is_fenced && report.kind == agreed.kind && report.checksum != agreed.checksum {
+            if !is_fenced && differ(report, agreed) {
                 self.outvoted.insert(*id, report.epoch);
+                self.is_disputed = false;
             }
         }
     }
+}
+
+fn differ(one: &AuditReport, other: &AuditReport) -> bool {
+    one.kind == other.kind && one.checksum != other.checksum
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -4,6 +4,8 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use raft_core_types::position::Position;
 use raft_core_types::typed_reply::is_void;
@@ -12,10 +14,10 @@ use thiserror::Error;
 
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
 use crate::consensus::apply::repeats::Repeat;
-use crate::consensus::apply::sessions::record::client_id;
+use crate::consensus::apply::sessions::record::{RecordChange, client_id};
 use crate::consensus::apply::sessions::{PendingReply, SessionDecision, SessionStamp};
-use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
-use crate::consensus::types::{LogEntry, Payload, position};
+use crate::consensus::outcome::{ComparedRequest, ProposalOutcome, SessionRejection};
+use crate::consensus::types::{LogEntry, LogId, Payload, position};
 use crate::consensus::wire::Malformed;
 use crate::state_machine::Entry;
 use crate::storage::replies::record::ReplyRecord;
@@ -69,7 +71,11 @@ pub(crate) struct DecidedBatch {
     skipped_at: Vec<Position>,
     /// Skipped commands whose replies the sessions do not have.
     pub(crate) repeats: Vec<Repeat>,
+    /// Whether the batch has added to the term gaps.
+    has_term_gap: bool,
     answers: Vec<EntryReply>,
+    /// Repeated keys whose requests could be compared, by their place in `answers`.
+    compared: BTreeMap<usize, ComparedRequest>,
 }
 
 /// Outcome of an entry in the batch.
@@ -97,8 +103,10 @@ impl DecidedBatch {
             engine_state.records.applied.is_none_or(|applied| entry.id.index > applied.index),
             "entries are applied in order and once"
         );
-        engine_state.records.applied = Some(entry.id);
         let at = position(entry.id);
+        if let Some(last) = engine_state.records.applied.replace(entry.id) {
+            self.has_term_gap |= engine_state.records.term_gaps.note(position(last), at);
+        }
         let answer = match entry.payload {
             Payload::Blank => EntryReply::Now(ProposalOutcome::default()),
             Payload::Membership(membership) => {
@@ -123,6 +131,15 @@ impl DecidedBatch {
         };
         self.answers.push(answer);
         Ok(())
+    }
+
+    /// Encodes the records that the batch has changed. `membership` is that before the batch.
+    pub(crate) fn changed_records(
+        &self,
+        records: &EngineRecords,
+        membership: Option<LogId>,
+    ) -> Vec<RecordChange> {
+        if self.has_term_gap { records.to_records() } else { records.records_since(membership) }
     }
 
     /// Returns the indexes of the commands that a typed machine has refused as a whole, although
@@ -152,8 +169,8 @@ impl DecidedBatch {
 
     /// Returns the outcomes of all entries in order, given the replies of the state machine.
     pub(crate) fn outcomes(self, replies: Vec<Bytes>) -> impl Iterator<Item = ProposalOutcome> {
-        let DecidedBatch { entries, answers, .. } = self;
-        answers.into_iter().map(move |answer| match answer {
+        let DecidedBatch { entries, answers, compared, .. } = self;
+        let outcomes = answers.into_iter().map(move |answer| match answer {
             EntryReply::Now(outcome) => outcome,
             EntryReply::Reply(nth) => {
                 ProposalOutcome::Applied(replies.get(nth).cloned().unwrap_or_default())
@@ -165,6 +182,10 @@ impl DecidedBatch {
                     None => ProposalOutcome::Refused(SessionRejection::Forgotten),
                 }
             }
+        });
+        outcomes.enumerate().map(move |(nth, outcome)| match compared.get(&nth) {
+            Some(request) => outcome.of_request(*request),
+            None => outcome,
         })
     }
 
@@ -175,11 +196,17 @@ impl DecidedBatch {
         engine_state: &mut EngineState,
     ) -> EntryReply {
         engine_state.records.version = engine_state.records.version.max(command.version);
+        let before_ms = engine_state.records.time_unix_ms;
         let time_unix_ms = engine_state.records.advance_time(command.time_unix_ms);
+        if before_ms > 0 {
+            let served_from = command.serving_since_unix_ms.clamp(before_ms, time_unix_ms);
+            engine_state.sessions.add_outage(served_from - before_ms);
+        }
         let enables_strict_mode = command.session.as_ref().is_some_and(|it| it.enables_strict_mode);
         if let Some(session) = command.session.as_ref().filter(|_| !enables_strict_mode) {
             if session.accepts_clock {
                 engine_state.records.time_unix_ms = time_unix_ms.max(command.time_unix_ms);
+                engine_state.sessions.add_outage(command.time_unix_ms.saturating_sub(time_unix_ms));
                 return EntryReply::Now(ProposalOutcome::default());
             }
             // With such a stamp, a leader only advances log time. Every release rejects it.
@@ -188,6 +215,11 @@ impl DecidedBatch {
             };
             let sessions = &mut engine_state.sessions;
             let keyed = sessions.admit_key(at, time_unix_ms, (stamp, session), self.entries.len());
+            if let Some(SessionDecision::Replay(first, _)) = keyed
+                && let Some(is_same) = sessions.is_same_request(stamp, session.request_hash)
+            {
+                self.compared.insert(self.answers.len(), ComparedRequest { first, is_same });
+            }
             match keyed.unwrap_or_else(|| sessions.admit(at, time_unix_ms, stamp)) {
                 SessionDecision::Apply => {
                     let (client, sequence, nth) =

@@ -8,6 +8,7 @@ use telegraph_proto::raft as proto;
 
 use crate::consensus::apply::sessions::Sessions;
 use crate::consensus::apply::skipped::Skipped;
+use crate::consensus::apply::term_gaps::TermGaps;
 use crate::consensus::types::{LogId, Membership, StoredMembership, position};
 use crate::consensus::wire::{
     Malformed, read_log_id_option, read_stored, read_tombstones, wire_log_id, wire_stored,
@@ -30,6 +31,9 @@ const VERSION: &[u8] = b"version";
 /// sum is unknown.
 const HISTORY: &[u8] = b"history";
 
+/// Key of the jumps of the term, an encoded `TermGaps`. Absent if there are none.
+const TERM_GAPS: &[u8] = b"term-gaps";
+
 /// Maximum increase of log time from one command to the next, in milliseconds (one hour).
 ///
 /// It is part of the format. A leader stays within it (`consensus/log_time.rs`).
@@ -51,6 +55,7 @@ pub(crate) struct EngineRecords {
     pub(crate) version: u32,
     /// Sum of all commands given to the state machine (`history.rs`), or `None` if it is unknown.
     pub(crate) history: Option<u64>,
+    pub(crate) term_gaps: TermGaps,
 }
 
 /// All records that the engine stores with the application's state.
@@ -107,7 +112,9 @@ impl EngineRecords {
             .transpose()
             .map_err(|_| Malformed("the sum of commands is not 16 bytes".into()))?;
         let covers = |both: &u128| applied.is_some_and(|id| u128::from(id.index) == both >> 64);
+        let term_gaps = value(TERM_GAPS).map(|bytes| proto::TermGaps::decode(bytes.as_slice()));
         Ok(EngineRecords {
+            term_gaps: TermGaps::read(term_gaps.transpose()?),
             applied,
             membership: read_stored(membership)?,
             removed,
@@ -122,6 +129,8 @@ impl EngineRecords {
     pub(crate) fn to_records(&self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
         let membership = wire_stored(&self.membership, &self.removed).encode_to_vec();
         let mut records = vec![(MEMBERSHIP.to_vec(), Some(membership))];
+        let term_gaps = self.term_gaps.to_wire().map(|gaps| gaps.encode_to_vec());
+        records.extend(term_gaps.map(|bytes| (TERM_GAPS.to_vec(), Some(bytes))));
         records.extend(self.passing_records());
         records
     }
@@ -192,6 +201,7 @@ mod tests {
         let members = BTreeMap::from([(1, MemberInfo::default())]);
         let membership = Membership::new(vec![BTreeSet::from([1])], members).unwrap();
         let engine_records = EngineRecords {
+            term_gaps: TermGaps::default(),
             applied: Some(at),
             membership: StoredMembership::new(Some(at), membership),
             removed: BTreeSet::from([4, 300]),

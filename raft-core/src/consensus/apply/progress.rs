@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
@@ -12,10 +12,11 @@ use tokio::sync::watch;
 
 use crate::consensus::apply::audit::Audit;
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
-use crate::consensus::apply::history::History;
+use crate::consensus::apply::history::{History, Sums};
 use crate::consensus::apply::repeats::Repeats;
 use crate::consensus::apply::replies::Replies;
 use crate::consensus::apply::skipped::Skipped;
+use crate::consensus::apply::term_gaps::TermGaps;
 use crate::consensus::apply::volume::Volume;
 use crate::consensus::types::{LogId, position};
 use crate::storage::replies::{ReplyPage, ReplyStore};
@@ -37,6 +38,10 @@ pub(crate) struct Progress {
     log_time_unix_ms: AtomicU64,
     /// Log time until which there is no room for a new idempotency key.
     pub(crate) keys_full_until: AtomicU64,
+    /// Whether entries are applied by the rules of 0.1.2.
+    pub(crate) has_new_rules: AtomicBool,
+    /// Jumps of the term. They are updated before `applied`.
+    pub(crate) term_gaps: watch::Sender<TermGaps>,
     /// Highest applied command version.
     version: AtomicU32,
     /// Commands in the log that were skipped, as far as known.
@@ -63,6 +68,8 @@ impl Progress {
             volume: Volume::new(snapshot_after_bytes),
             log_time_unix_ms: AtomicU64::new(0),
             keys_full_until: AtomicU64::new(0),
+            has_new_rules: AtomicBool::new(false),
+            term_gaps: watch::Sender::default(),
             version: AtomicU32::new(0),
             skipped: Mutex::default(),
             history,
@@ -98,6 +105,13 @@ impl Progress {
         Ok(store.find(command, page).await?.and_then(|record| record.reply))
     }
 
+    /// Records the checksums of a batch, and makes the comparisons that have waited for it.
+    pub(super) fn add_sums(&self, sums: Vec<Sums>, applied: u64, observer: &Observer) {
+        self.history.add(sums, applied);
+        self.history.compare(observer);
+        self.audit.prepare_report(&self.history);
+    }
+
     /// Continues from an existing state.
     pub(super) fn follow(&self, skipped: Skipped, engine_records: &EngineRecords) {
         match engine_records.applied {
@@ -127,6 +141,10 @@ impl Progress {
         let engine_records = &engine_state.records;
         engine_state.sessions.report(engine_records.time_unix_ms, &observer.metrics);
         self.keys_full_until.store(engine_state.sessions.keys_full_until(), Ordering::Relaxed);
+        self.has_new_rules.store(engine_state.sessions.has_new_rules(), Ordering::Relaxed);
+        if *self.term_gaps.borrow() != engine_records.term_gaps {
+            self.term_gaps.send_replace(engine_records.term_gaps.clone());
+        }
         self.version.store(engine_records.version, Ordering::Release);
         self.log_time_unix_ms.store(engine_records.time_unix_ms, Ordering::Relaxed);
         let at = *engine_records.membership.log_id();

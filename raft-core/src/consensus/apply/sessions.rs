@@ -82,6 +82,8 @@ struct StoredReply {
 /// - `kept` is the total number of stored replies. No session stores replies below its lowest
 ///   unacknowledged sequence number.
 /// - `changed_heads` and `changed_replies` contain everything that differs from the stored records.
+/// - A sequence number is applied at most once while its session is open. A closed session refuses
+///   its commands until it is opened again, which a key or a name does without knowing the past.
 #[derive(Clone, Debug)]
 pub(crate) struct Sessions {
     limits: Limits,

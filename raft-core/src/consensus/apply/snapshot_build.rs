@@ -88,6 +88,7 @@ impl SnapshotBuild {
             session_bytes: sessions.encoded_len(),
             command_version: engine_records.version,
             history_sum: engine_records.history,
+            term_gaps: engine_records.term_gaps.to_wire(),
             schema: self.snapshots.schema.clone(),
             ..proto::SnapshotMeta::default()
         };

@@ -38,6 +38,7 @@ pub(crate) async fn send(
         let why = "the snapshot is damaged, and another one is on its way";
         return Err(CallError::from(Unreachable::from_string(why)).into());
     };
+    peer.outbound.progress.audit.note_snapshot(peer.id);
     let sent = transfer(peer, vote, file).await.inspect_err(|error| {
         tracing::warn!(
             member = peer.id, %error,

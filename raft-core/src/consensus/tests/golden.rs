@@ -100,6 +100,7 @@ fn entries() -> [(&'static str, LogEntry); 4] {
         ..Default::default()
     };
     let command = proto::Command {
+        serving_since_unix_ms: 0,
         version: 3,
         time_unix_ms: 1_700_000_000_000,
         session: Some(session),
@@ -206,6 +207,7 @@ fn a_change_of_the_engines_records_breaks_every_state_machine_written_so_far() {
         ("position", "080710af02"),
     ];
     let engine_records = EngineRecords {
+        term_gaps: Default::default(),
         applied: Some(at(303)),
         membership: StoredMembership::new(Some(at(302)), membership()),
         removed: BTreeSet::new(),

@@ -14,7 +14,7 @@ use crate::node::capabilities::check_all_support;
 use crate::node::leading::lead::Lead;
 use crate::node::leading::task::{Leading, PATIENCE};
 
-/// Time for which the first command waits for a member that has failed since the cluster formed.
+/// Time for which the first command waits for a member that has never answered this node.
 const MEMBERS_WAIT: Duration = Duration::from_secs(3);
 
 /// Returns the entry that enables strict mode.
@@ -33,15 +33,29 @@ async fn prepare(lead: Lead, members: MemberClient) {
     let (engine, errors) =
         (&lead.forward.engine, [StrictModeError::Outdated, StrictModeError::Unreachable]);
     let awaited = &lead.forward.proposer.awaits_strict_mode;
-    while awaited.load(Ordering::Relaxed) && engine.has_no_history() {
-        let until = deadline(MEMBERS_WAIT);
-        let all = check_all_support(engine, &members, |it| it.has_strict_mode, errors, until).await;
+    while engine.has_no_history() {
+        let all = match members.abilities.all(&engine.other_members(), |it| it.has_strict_mode) {
+            Some(true) => Ok(()),
+            _ => {
+                let until = deadline(MEMBERS_WAIT);
+                check_all_support(engine, &members, |it| it.has_strict_mode, errors, until).await
+            }
+        };
         if let Err(error) = all {
-            tracing::warn!(
-                %error,
-                "the new cluster starts without strict mode; call `enable_strict_mode` once all \
-                 members are up and support it"
-            );
+            if awaited.swap(false, Ordering::Relaxed) {
+                tracing::warn!(
+                    %error,
+                    "the new cluster starts without strict mode; call `enable_strict_mode` once \
+                     all members are up and support it"
+                );
+            }
+            match error {
+                // The member may be back before the first command.
+                StrictModeError::Unreachable(_) => continue,
+                _ => break,
+            }
+        }
+        if !engine.has_no_history() {
             break;
         }
         let (term, entry) = (lead.token.term, strict_mode_entry());

@@ -19,7 +19,8 @@ pub(super) async fn run(engine: Engine, files: DataFiles) {
     let observer = engine.observer();
     let summary = engine.summary();
     let mut is_saved = fence::is_saved(&files);
-    let mut was_up = false;
+    // While the fence is up, other members can catch up only from this node's log.
+    let mut pin = None;
     loop {
         let leads = summary.borrow().role == Role::Leader;
         if leads {
@@ -37,7 +38,9 @@ pub(super) async fn run(engine: Engine, files: DataFiles) {
             }
         }
         observer.metrics.replica_fenced.set(is_up.into());
-        match (std::mem::replace(&mut was_up, is_up), is_up) {
+        let was_up = pin.is_some();
+        pin = is_up.then(|| engine.offers().pin_log());
+        match (was_up, is_up) {
             (false, true) => tracing::error!("{}", ReadError::Fenced),
             (true, false) => tracing::warn!(
                 "the fence is lifted, because most voters had one. This replica may still be \

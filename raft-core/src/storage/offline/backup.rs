@@ -12,7 +12,7 @@ use telegraph_proto::raft as proto;
 use telegraph_proto::raft::BackupHead;
 
 use crate::identity::text_file::DataFiles;
-use crate::identity::{Identity, fence, read_identity};
+use crate::identity::{Identity, read_identity};
 use crate::storage::offline::backup_file::reader::BackupReader;
 use crate::storage::offline::backup_file::writer::BackupWriter;
 use crate::storage::offline::backup_steps::{copy_entries, new_head, write_aside};
@@ -55,6 +55,8 @@ pub struct BackupSummary {
     /// Newer snapshots of that node that were damaged and therefore skipped. Only set when the
     /// backup is created.
     pub passed_over: Vec<PathBuf>,
+    /// Whether that node was [fenced](crate::Node::is_fenced), so that the state may be wrong.
+    pub is_fenced: bool,
 }
 
 /// Part of the log after the snapshot that a backup contains.
@@ -112,12 +114,6 @@ fn backup_log(
         ));
     };
     let _lock = lock_data_dir(data_dir)?;
-    if fence::is_saved(&files) {
-        tracing::warn!(
-            "this node is fenced, so its snapshot may be wrong; use the data of another node if \
-             there is one"
-        );
-    }
     let dir = LockedDir::log(&data_dir.join("log"))?;
     let log = open(&dir)?;
     let (snapshot, passed_over) = newest_sound(files.disk(), &data_dir.join("snapshots"))?;
@@ -353,6 +349,7 @@ pub(super) fn summary_of(head: &BackupHead) -> BackupSummary {
         last: head.last.map(position_of).unwrap_or_default(),
         term: head.term,
         passed_over: Vec::new(),
+        is_fenced: head.is_fenced,
     }
 }
 

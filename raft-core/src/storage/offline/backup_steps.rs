@@ -9,7 +9,7 @@ use raft_core_log::Record;
 use telegraph_proto::raft::BackupHead;
 
 use crate::identity::text_file::DataFiles;
-use crate::identity::{Identity, schema_file};
+use crate::identity::{Identity, fence, schema_file};
 use crate::runtime::clock::{SystemClock, WallClock as _};
 use crate::storage::offline::error::OfflineError;
 use crate::storage::offline::log::entry_of;
@@ -25,6 +25,7 @@ pub(super) fn new_head(files: &DataFiles, identity: Identity) -> io::Result<Back
         time_unix_ms: SystemClock.now_unix_ms(),
         lineage_id: identity.restored.map(Into::into).unwrap_or_default(),
         schema: schema_file::read(files).map_err(io::Error::other)?.into(),
+        is_fenced: fence::is_saved(files),
         ..BackupHead::default()
     })
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use bytes::{Buf as _, Bytes};
 use raft_core_types::member::NodeId;
+use raft_core_types::schema::{Schema, Types};
 use telegraph_proto::raft::entry::Payload;
 use telegraph_proto::raft::{BackupHead, Entry};
 
@@ -31,6 +32,13 @@ impl BackupContents {
     #[must_use]
     pub fn is_typed(&self) -> bool {
         !self.reader.head.schema.is_empty()
+    }
+
+    /// Returns `true` if the backup describes its types, and `types` read their data correctly.
+    #[must_use]
+    pub fn fits(&self, types: &Types) -> bool {
+        let recorded = Schema::parse(&self.reader.head.schema);
+        recorded.is_some_and(|recorded| types.describe([&recorded]).reads(&recorded).is_ok())
     }
 
     /// Returns the size of the image in bytes. It is `None` if there is no snapshot, or if the

@@ -8,7 +8,7 @@ use raft_core_types::member::{ClusterId, NodeId};
 
 use crate::identity::known_incarnations::KnownIncarnations;
 use crate::identity::text_file::DataFiles;
-use crate::identity::{Identity, read_identity};
+use crate::identity::{Identity, fence, read_identity};
 use crate::storage::offline::error::{OfflineError, of_start};
 use crate::storage::offline::locked_dir::{check_directory, lock_data_dir};
 
@@ -32,6 +32,8 @@ pub struct DirectoryIdentity {
     pub known_members: Vec<(NodeId, [u8; 16])>,
     /// Whether a node has the directory open now.
     pub in_use: bool,
+    /// Whether the node is [fenced](crate::Node::is_fenced).
+    pub is_fenced: bool,
 }
 
 /// Returns the identity of a data directory, even while a node runs on it.
@@ -70,5 +72,6 @@ pub fn identity(data_dir: &Path) -> Result<DirectoryIdentity, OfflineError> {
         log_begun,
         known_members,
         in_use,
+        is_fenced: fence::is_saved(&files),
     })
 }

@@ -36,6 +36,9 @@ const LOST_AND_FOUND: &str = "lost+found";
 /// Size of the entries appended at a time, in bytes.
 const BATCH_BYTES: usize = 4 << 20;
 
+/// More elections than a cluster has after a backup.
+const LOST_TERMS_MAX: u64 = 1 << 20;
+
 /// Settings of the node to restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Restore {
@@ -266,7 +269,11 @@ fn restore_log(
     // terms begin above every term that the old cluster can have reached, since an election takes
     // longer than a millisecond. So no log position is assigned twice.
     log.save_committed(head.last.unwrap_or_default().encode_to_vec().into());
-    let term = head.term.max(SystemClock.now_unix_ms());
+    let term = match SystemClock.now_unix_ms() {
+        now if now > head.term => now,
+        // The clock is behind the one from which the old cluster took its terms.
+        now => head.term.saturating_add(LOST_TERMS_MAX + now % LOST_TERMS_MAX),
+    };
     let vote = proto::Vote { term, node_id: 0, committed: false };
     durably(|done| log.save_vote(vote.encode_to_vec().into(), done)).map_err(wrong)?;
     log.close().map_err(wrong)

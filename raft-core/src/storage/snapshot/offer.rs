@@ -68,7 +68,7 @@ pub(crate) struct SnapshotTransfer {
     id: String,
 }
 
-/// Keeps the log from being purged while a backup copies it.
+/// Keeps the log from being purged, for a backup or during a fence.
 #[derive(Debug)]
 pub(crate) struct LogPin {
     _share: Arc<()>,

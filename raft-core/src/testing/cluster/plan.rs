@@ -155,6 +155,20 @@ impl ClusterPlan {
         self
     }
 
+    /// Sets [`NodeBuilder::keep_old_rules`](crate::NodeBuilder::keep_old_rules) at each member.
+    #[must_use]
+    pub fn keep_old_rules(mut self, keep: bool) -> ClusterPlan {
+        self.options.keep_old_rules = keep;
+        self
+    }
+
+    /// Sets [`NodeBuilder::terms_from_clock`](crate::NodeBuilder::terms_from_clock) at each member.
+    #[must_use]
+    pub fn terms_from_clock(mut self, from_clock: bool) -> ClusterPlan {
+        self.options.terms_from_clock = from_clock;
+        self
+    }
+
     /// Sets the application's own gRPC services at each member; none by default.
     #[must_use]
     pub fn services(

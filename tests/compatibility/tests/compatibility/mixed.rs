@@ -2,6 +2,7 @@
 //!
 //! A case for clients is a script (`site.rs`) for [`in_every_mix`].
 
+mod host;
 mod keys;
 mod reach;
 mod tables;

@@ -6,7 +6,7 @@
 
 mod browser;
 mod formats;
-mod host;
+pub(crate) mod host;
 mod keys;
 pub(crate) mod members;
 mod record;

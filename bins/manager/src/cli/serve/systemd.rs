@@ -1,18 +1,32 @@
 //! Reports to systemd (`Type=notify`, sd_notify(3)). Without it, they have no effect.
 
 use std::convert::Infallible;
+use std::time::Duration;
 
 use sd_notify::NotifyState;
 use telegraph_service::Manager;
 
 const LOG: &str = "telegraph_manager::cli::systemd";
 
+/// Pause between two looks at the fence.
+const FENCE_PAUSE: Duration = Duration::from_secs(1);
+
 /// Reports that the manager is ready, once it serves clients. A restart of one manager after the
 /// other can therefore rely on `systemctl restart`.
 pub(crate) async fn report_readiness(manager: &Manager) -> Infallible {
     notify(&[NotifyState::Status("waiting for a majority of the managers")]);
-    manager.wait_until_ready().await;
-    notify(&[NotifyState::Ready, NotifyState::Status("")]);
+    // A fenced manager never gets ready, but it votes, so the next one may restart.
+    let node = manager.node();
+    let votes_fenced = async {
+        while !(node.is_fenced() && node.reaches_leader()) {
+            tokio::time::sleep(FENCE_PAUSE).await;
+        }
+    };
+    let status = tokio::select! {
+        () = manager.wait_until_ready() => "",
+        () = votes_fenced => "fenced: serves no clients; see `telegraph-manager status`",
+    };
+    notify(&[NotifyState::Ready, NotifyState::Status(status)]);
     std::future::pending().await
 }
 

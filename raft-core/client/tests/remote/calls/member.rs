@@ -224,7 +224,7 @@ impl Script {
             Reply::AppliedNowhere => Some(propose_reply::Result::Applied(Applied::default())),
             Reply::Applied => {
                 self.seen.commands.lock().unwrap().push(payload.clone());
-                let applied = Applied { position, reply: payload, replayed: false };
+                let applied = Applied { position, reply: payload, ..Default::default() };
                 Some(propose_reply::Result::Applied(applied))
             }
             _ => None,

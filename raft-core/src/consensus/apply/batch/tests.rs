@@ -14,7 +14,7 @@ fn command(index: u64, time: u64, sequence: Option<u64>) -> LogEntry {
     });
     let payload = Bytes::from(format!("command {index}"));
     let command =
-        proto::Command { version: 1, time_unix_ms: time, session, payload, decodable: None };
+        proto::Command { version: 1, time_unix_ms: time, session, payload, ..Default::default() };
     let id = log_id(Position { term: 1, index });
     LogEntry::new(id, Payload::Normal(Proposal::new(&command)))
 }

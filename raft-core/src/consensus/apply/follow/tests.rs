@@ -21,8 +21,13 @@ fn record(at: Position, payload: Payload) -> Record {
 
 fn command(at: Position, bytes: usize, session: Option<proto::Session>) -> Record {
     let payload = Bytes::from(vec![at.index as u8; bytes]);
-    let command =
-        proto::Command { version: 1, time_unix_ms: at.index, session, payload, decodable: None };
+    let command = proto::Command {
+        version: 1,
+        time_unix_ms: at.index,
+        session,
+        payload,
+        ..Default::default()
+    };
     record(at, Payload::Normal(Proposal::new(&command)))
 }
 

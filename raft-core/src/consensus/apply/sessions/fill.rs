@@ -7,7 +7,7 @@ use crate::telemetry::metrics::Metrics;
 pub(crate) const RESERVED_SESSIONS: u64 = 4096;
 
 impl Sessions {
-    /// Returns the log time until which there is no room for a new key, or 0. Call it after `report`.
+    /// Returns the log time until which there is no room for a new key. Call it after `report`.
     pub(crate) fn keys_full_until(&self) -> u64 {
         if let Some(keys) = &self.keys {
             return keys.full_until();

@@ -6,10 +6,14 @@
 //! | record | value |
 //! |---|---|
 //! | `session/keys` | head: the two limits (4 bytes each), first number and count (8 each) |
-//! | `keys/`, page (8 bytes) | per key: id, log time, term, index, reply length (2 bytes), reply |
+//! | `keys/`, page (8 bytes) | per key: id, time, term, index, reply length (2 bytes), reply |
 //!
 //! A snapshot has the head and then all keys. A program without this table takes the head's record
 //! for a damaged session, so it never continues from such a state.
+//!
+//! Under the rules of 0.1.2, the highest bit of the first limit is set, which older programs
+//! refuse, and the head ends with the length of all outages (8 bytes). If the highest bit of a
+//! key's time is set, the hash of its request (8 bytes) follows the index.
 
 #[cfg(test)]
 mod tests;
@@ -28,7 +32,7 @@ use crate::consensus::apply::sessions::record::{ClientId, RecordChange};
 pub(crate) const KEYS_MAX: u32 = 1 << 25;
 /// Maximum size of the encoded table, in bytes.
 pub(crate) const KEYS_MAX_BYTES: u64 =
-    HEAD_BYTES + KEYS_MAX as u64 * (KEY_BYTES + LIMITS.reply_bytes as u64);
+    HEAD_BYTES + 8 + KEYS_MAX as u64 * (KEY_BYTES + 8 + LIMITS.reply_bytes as u64);
 /// Key of the head's record.
 pub(crate) const HEAD: &[u8] = b"session/keys";
 
@@ -42,7 +46,22 @@ const OMITTED: u16 = u16::MAX;
 /// Maximum number of old keys removed with one command, so that no transaction removes all.
 const SWEPT_PER_COMMAND: usize = 16;
 
+const HAS_OUTAGES: u32 = 1 << 31;
+const HAS_REQUEST: u64 = 1 << 63;
+
+/// Limits of a cluster that has set none: the places and the minimum of keys that are sessions.
+pub(crate) const DEFAULT_LIMITS: KeyLimits =
+    KeyLimits { keys: LIMITS.sessions as u32, keep_seconds: (LIMITS.idle_ms / 1000) as u32 };
+
 /// Table of keys.
+///
+/// Invariants:
+/// - `queue` is in the order of the log, and so of time. The key at place `n` has the number
+///   `first + n`, and `numbers` has exactly the ids in `queue`.
+/// - No key leaves before `keep_seconds` have passed. A full table refuses new keys instead.
+/// - With the default limits of 0.1.2, a key under a day old leaves only if its room is needed.
+/// - Times are log time less `outages_ms`. That clock never goes back, because each outage is part
+///   of one step of log time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Keys {
     limits: KeyLimits,
@@ -53,7 +72,10 @@ pub(crate) struct Keys {
     /// Index of the reply in the current batch, by the number of each key that the batch added.
     unanswered: BTreeMap<u64, usize>,
     changed_pages: BTreeSet<u64>,
-    has_new_limits: bool,
+    has_new_head: bool,
+    /// Log time in which no caller could be served. It is counted under the rules of 0.1.2, and
+    /// `None` before.
+    outages_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +83,8 @@ struct Key {
     id: ClientId,
     time_unix_ms: u64,
     position: Position,
+    /// Hash of the request, if its entry had one under the rules of 0.1.2.
+    request: Option<u64>,
     /// `None` until the state machine has replied, and if the reply was too long.
     reply: Option<Box<[u8]>>,
 }
@@ -85,7 +109,33 @@ impl Keys {
     /// Sets the limits, also for the keys in the table.
     pub(crate) fn set_limits(&mut self, limits: KeyLimits) {
         self.limits = KeyLimits { keys: limits.keys.clamp(1, KEYS_MAX), ..limits };
-        self.has_new_limits = true;
+        self.has_new_head = true;
+    }
+
+    /// Switches to the rules of 0.1.2. Repeating it changes nothing.
+    pub(crate) fn enable_new_rules(&mut self) {
+        if self.limits.keys == 0 {
+            self.limits = DEFAULT_LIMITS;
+        }
+        self.outages_ms.get_or_insert(0);
+        self.has_new_head = true;
+    }
+
+    pub(crate) fn outages_ms(&self) -> Option<u64> {
+        self.outages_ms
+    }
+
+    /// Counts log time in which no caller could be served.
+    pub(crate) fn add_outage(&mut self, length_ms: u64) {
+        if let Some(all) = self.outages_ms.as_mut().filter(|_| length_ms > 0) {
+            *all = all.saturating_add(length_ms);
+            self.has_new_head = true;
+        }
+    }
+
+    /// Returns the hash of the request that was applied under a key.
+    pub(crate) fn request_of(&self, id: &ClientId) -> Option<u64> {
+        self.queue.get(self.place(*self.numbers.get(id)?)?)?.request
     }
 
     pub(crate) fn limits(&self) -> KeyLimits {
@@ -100,7 +150,8 @@ impl Keys {
     pub(crate) fn full_until(&self) -> u64 {
         let oldest = self.queue.front().filter(|_| self.count() >= self.limits.keys.into());
         let keep_ms = u64::from(self.limits.keep_seconds) * 1000;
-        oldest.map_or(0, |key| key.time_unix_ms.saturating_add(keep_ms))
+        let ahead_ms = keep_ms.saturating_add(self.outages_ms.unwrap_or(0));
+        oldest.map_or(0, |key| key.time_unix_ms.saturating_add(ahead_ms))
     }
 
     /// Returns the position and the reply of the command that was applied under a key.
@@ -111,11 +162,23 @@ impl Keys {
 
     /// Adds an unknown key whose reply is the `nth` of the batch. Returns `false` if there is no
     /// room.
-    pub(crate) fn add(&mut self, id: ClientId, at: Position, now_ms: u64, nth: usize) -> bool {
+    pub(crate) fn add(
+        &mut self,
+        id: ClientId,
+        request: Option<u64>,
+        at: Position,
+        log_time_ms: u64,
+        nth: usize,
+    ) -> bool {
+        let now_ms = log_time_ms.saturating_sub(self.outages_ms.unwrap_or(0));
         let keep_ms = u64::from(self.limits.keep_seconds) * 1000;
         let is_old = |key: &mut Key| key.time_unix_ms.saturating_add(keep_ms) <= now_ms;
         for _ in 0..SWEPT_PER_COMMAND {
-            let Some(old) = self.queue.pop_front_if(is_old) else { break };
+            let has_room = self.count() < self.limits.keys.into();
+            let has_defaults = self.outages_ms.is_some() && self.limits == DEFAULT_LIMITS;
+            let stays_ms = if has_defaults && has_room { LIMITS.lifetime_ms } else { keep_ms };
+            let leaves = |key: &mut Key| key.time_unix_ms.saturating_add(stays_ms) <= now_ms;
+            let Some(old) = self.queue.pop_front_if(leaves) else { break };
             self.numbers.remove(&old.id);
             self.changed_pages.insert(self.first / PAGE_KEYS);
             self.first += 1;
@@ -125,7 +188,8 @@ impl Keys {
             return false;
         }
         let number = self.first + self.count();
-        self.queue.push_back(Key { id, time_unix_ms: now_ms, position: at, reply: None });
+        let request = self.outages_ms.and(request);
+        self.queue.push_back(Key { id, time_unix_ms: now_ms, position: at, request, reply: None });
         self.numbers.insert(id, number);
         self.unanswered.insert(number, nth);
         self.changed_pages.insert(number / PAGE_KEYS);
@@ -135,7 +199,7 @@ impl Keys {
     /// Takes the changes since the last call, if there are any.
     pub(crate) fn take_changes(&mut self) -> Option<KeyChanges> {
         let pages = std::mem::take(&mut self.changed_pages);
-        let has_changed = std::mem::take(&mut self.has_new_limits) || !pages.is_empty();
+        let has_changed = std::mem::take(&mut self.has_new_head) || !pages.is_empty();
         has_changed.then(|| self.changes(pages.into_iter()))
     }
 
@@ -173,7 +237,8 @@ impl Keys {
     /// Returns the number of bytes that [`Keys::write`] writes.
     pub(crate) fn encoded_len(&self) -> u64 {
         let replies = self.queue.iter().filter_map(|key| Some(key.reply.as_ref()?.len() as u64));
-        HEAD_BYTES + self.count() * KEY_BYTES + replies.sum::<u64>()
+        let hashes = self.queue.iter().filter(|key| key.request.is_some()).count() as u64;
+        self.head().len() as u64 + self.count() * KEY_BYTES + hashes * 8 + replies.sum::<u64>()
     }
 
     /// Writes the table into a snapshot.
@@ -194,12 +259,14 @@ impl Keys {
     ) -> io::Result<Keys> {
         let [keys, keep_seconds] = [take(from)?, take(from)?].map(u32::from_be_bytes);
         let [first, count] = [take(from)?, take(from)?].map(u64::from_be_bytes);
+        let outages_ms = take_if(keys & HAS_OUTAGES != 0, from)?;
+        let keys = keys & !HAS_OUTAGES;
         check((1..=KEYS_MAX).contains(&keys) && count <= KEYS_MAX.into() && first < u64::MAX / 2)?;
         let queue = (0..count).map(|_| next(from)).collect::<io::Result<VecDeque<_>>>()?;
         let numbers: BTreeMap<_, _> = queue.iter().map(|key| key.id).zip(first..).collect();
         check(numbers.len() == queue.len())?;
         let limits = KeyLimits { keys, keep_seconds };
-        Ok(Keys { limits, first, queue, numbers, ..Keys::default() })
+        Ok(Keys { limits, first, queue, numbers, outages_ms, ..Keys::default() })
     }
 
     fn place(&self, number: u64) -> Option<usize> {
@@ -207,9 +274,11 @@ impl Keys {
     }
 
     fn head(&self) -> Vec<u8> {
-        let limits = [self.limits.keys, self.limits.keep_seconds].map(u32::to_be_bytes);
+        let keys = self.limits.keys | self.outages_ms.map_or(0, |_| HAS_OUTAGES);
+        let limits = [keys, self.limits.keep_seconds].map(u32::to_be_bytes);
         let range = [self.first, self.count()].map(u64::to_be_bytes);
-        [limits.as_flattened(), range.as_flattened()].concat()
+        let outages = self.outages_ms.map(u64::to_be_bytes);
+        [limits.as_flattened(), range.as_flattened(), outages.as_slice().as_flattened()].concat()
     }
 
     fn changes(&self, pages: impl Iterator<Item = u64>) -> KeyChanges {
@@ -248,7 +317,8 @@ impl KeyChanges {
 impl Key {
     fn encode(&self, reply: Option<&[u8]>, to: &mut Vec<u8>) {
         to.extend_from_slice(&self.id);
-        for number in [self.time_unix_ms, self.position.term, self.position.index] {
+        let time = self.time_unix_ms & !HAS_REQUEST | self.request.map_or(0, |_| HAS_REQUEST);
+        for number in [time, self.position.term, self.position.index].iter().chain(&self.request) {
             to.extend_from_slice(&number.to_be_bytes());
         }
         to.extend_from_slice(&reply.map_or(OMITTED, |reply| reply.len() as u16).to_be_bytes());
@@ -257,8 +327,9 @@ impl Key {
 
     fn decode(from: &mut impl Read) -> io::Result<Key> {
         let id = take(from)?;
-        let [time_unix_ms, term, index] =
-            [take(from)?, take(from)?, take(from)?].map(u64::from_be_bytes);
+        let [time, term, index] = [take(from)?, take(from)?, take(from)?].map(u64::from_be_bytes);
+        let request = take_if(time & HAS_REQUEST != 0, from)?;
+        let time_unix_ms = time & !HAS_REQUEST;
         let reply = match u16::from_be_bytes(take(from)?) {
             OMITTED => None,
             length => {
@@ -268,7 +339,7 @@ impl Key {
                 Some(reply.into())
             }
         };
-        Ok(Key { id, time_unix_ms, position: Position { term, index }, reply })
+        Ok(Key { id, time_unix_ms, position: Position { term, index }, request, reply })
     }
 }
 
@@ -280,6 +351,10 @@ fn take<const N: usize>(from: &mut impl Read) -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
     from.read_exact(&mut bytes)?;
     Ok(bytes)
+}
+
+fn take_if(is_present: bool, from: &mut impl Read) -> io::Result<Option<u64>> {
+    is_present.then(|| take(from).map(u64::from_be_bytes)).transpose()
 }
 
 fn check(holds: bool) -> io::Result<()> {

@@ -5,8 +5,23 @@ use telegraph_proto::raft as proto;
 
 use crate::consensus::apply::sessions::{SessionDecision, SessionStamp, Sessions};
 use crate::consensus::outcome::SessionRejection;
+use crate::types::upgrade::RULES;
 
 impl Sessions {
+    /// Returns whether entries are applied by the rules of 0.1.2.
+    pub(crate) fn has_new_rules(&self) -> bool {
+        self.keys.as_ref().is_some_and(|keys| keys.outages_ms().is_some())
+    }
+
+    pub(crate) fn add_outage(&mut self, length_ms: u64) {
+        self.keys.iter_mut().for_each(|keys| keys.add_outage(length_ms));
+    }
+
+    /// Compares the request of a repeated key with the first one, if both have a hash.
+    pub(crate) fn is_same_request(&self, stamp: SessionStamp, hash: Option<u64>) -> Option<bool> {
+        Some(hash? == self.keys.as_ref()?.request_of(&stamp.client)?)
+    }
+
     /// Decides about a command that concerns the table of keys. Returns `None` for all others, and
     /// always until limits were set. If the command is applied, its reply is the batch's `nth`.
     pub(crate) fn admit_key(
@@ -16,6 +31,10 @@ impl Sessions {
         (stamp, wire): (SessionStamp, &proto::Session),
         nth: usize,
     ) -> Option<SessionDecision> {
+        if wire.enables_rules == RULES {
+            self.keys.get_or_insert_default().enable_new_rules();
+            return Some(SessionDecision::Open(false));
+        }
         if let Some(limits) = wire.key_limits {
             self.keys.get_or_insert_default().set_limits(limits);
             return Some(SessionDecision::Open(false));
@@ -34,9 +53,11 @@ impl Sessions {
             return None;
         }
         self.sweep(time_unix_ms);
-        Some(match self.keys.as_mut()?.add(stamp.client, at, time_unix_ms, nth) {
-            true => SessionDecision::Apply,
-            false => SessionDecision::Refuse(SessionRejection::Crowded),
-        })
+        Some(
+            match self.keys.as_mut()?.add(stamp.client, wire.request_hash, at, time_unix_ms, nth) {
+                true => SessionDecision::Apply,
+                false => SessionDecision::Refuse(SessionRejection::Crowded),
+            },
+        )
     }
 }

@@ -10,12 +10,12 @@ use crate::site::programs::Programs;
 use crate::site::request;
 use crate::stored::records::for_each_release_with;
 
-const PROGRAM: &str = "examples/seats";
+pub(crate) const PROGRAM: &str = "examples/seats";
 
-pub(super) struct Seats {
+pub(crate) struct Seats {
     root: PathBuf,
     address: String,
-    pub(super) process: Process,
+    pub(crate) process: Process,
 }
 
 #[test]
@@ -29,7 +29,7 @@ fn a_host_knows_its_tokens_and_idempotency_keys() {
 }
 
 /// Creates the file `tokens`, and saves its only token as `token`.
-pub(super) fn add_token(root: &Path) {
+pub(crate) fn add_token(root: &Path) {
     let file = root.join("tokens");
     let arguments = ["token", "add", "shop", "--allow", "commands", "--tokens", text(&file)];
     let added = Programs::Old.run(PROGRAM, &arguments);
@@ -38,7 +38,7 @@ pub(super) fn add_token(root: &Path) {
 }
 
 impl Seats {
-    pub(super) fn start(root: &Path, programs: Programs) -> Seats {
+    pub(crate) fn start(root: &Path, programs: Programs) -> Seats {
         let address = free_address().to_string();
         let arguments = vec![
             "serve".into(),
@@ -54,7 +54,7 @@ impl Seats {
     }
 
     /// Buys a seat. The name is also the idempotency key.
-    pub(super) fn buy(&mut self, name: &str) -> Value {
+    pub(crate) fn buy(&mut self, name: &str) -> Value {
         let token = fs::read_to_string(self.root.join("token")).unwrap();
         let url = format!("http://{}/v1/commands", self.address);
         let (status, reply) = eventually("the host answers", || {

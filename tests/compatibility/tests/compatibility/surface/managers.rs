@@ -143,6 +143,9 @@ impl Managers {
             late.iter().all(|metric| pages.iter().any(|page| page.contains(metric)))
         });
 
+        // `tools.rs` needs a snapshot. Releases without this flag write one for every backup.
+        scenario.insist("telegraph-manager backup snapshot.backup --snapshot --data-dir ~/m1");
+
         let line = "telegraph-manager status --web --no-open --timeout 3m --data-dir ~/m1";
         let mut page = scenario.start("status", line);
         let link = scenario.await_line(&mut page, "status.out", "http://");

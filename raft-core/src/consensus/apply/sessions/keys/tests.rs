@@ -27,7 +27,7 @@ impl Table {
     fn batch(&mut self, keys: impl IntoIterator<Item = (u64, u64)>) -> usize {
         let (mut replies, mut records) = (Vec::<Bytes>::new(), Vec::new());
         for (number, time) in keys {
-            if self.keys.add(id(number), at(number), time, replies.len()) {
+            if self.keys.add(id(number), Some(number), at(number), time, replies.len()) {
                 replies
                     .push(if number == 7 { "x".repeat(2049) } else { number.to_string() }.into());
             }
@@ -98,4 +98,33 @@ fn the_format_is_pinned_and_damage_is_refused() {
     assert!((0..image.len()).all(|length| Keys::load(&mut &image[..length]).is_err()));
     assert!(Keys::load(&mut [&head[..], &six, &six].concat().as_slice()).is_err());
     assert!(Keys::read(&[(HEAD.to_vec(), head)]).is_err());
+}
+
+#[test]
+fn the_new_rules_keep_a_key_for_a_day_while_there_is_room_and_never_less_than_its_minimum() {
+    const DAY: u64 = 86_400_000;
+    let mut table = Table::default();
+    table.keys.enable_new_rules();
+    assert_eq!(table.batch([(1, 0), (2, DAY - 1)]), 2);
+    assert!(table.keys.find(&id(1)).is_some());
+    assert_eq!(table.batch([(3, DAY)]), 1);
+    assert!(table.keys.find(&id(1)).is_none());
+    assert_eq!(table.batch((10..131_090).map(|number| (number, DAY + 299_998))), 131_070);
+    assert_eq!(table.batch([(5, DAY + 300_000)]), 1);
+    assert_eq!([2, 3].map(|number| table.keys.request_of(&id(number))), [None, Some(3)]);
+}
+
+#[test]
+fn the_format_of_the_new_rules_is_pinned_and_holds_older_keys() {
+    let mut table = Table::new(3, 2);
+    table.keys.add_outage(100);
+    table.batch([(6, 9)]);
+    table.keys.enable_new_rules();
+    table.keys.add_outage(5);
+    table.batch([(7, 14)]);
+    let numbers = |all: &[u64]| Vec::from_iter(all.iter().flat_map(|it| it.to_be_bytes()));
+    let six = [&id(6)[..], &numbers(&[9, 1, 6]), b"\0\x016"].concat();
+    let seven = [&id(7)[..], &numbers(&[(1 << 63) + 9, 1, 7, 7]), b"\xff\xff"].concat();
+    let head = numbers(&[(1 << 63) + (3 << 32) + 2, 0, 2, 5]);
+    assert_eq!(table.check(), [head, six, seven].concat());
 }

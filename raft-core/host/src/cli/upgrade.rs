@@ -1,0 +1,56 @@
+//! `upgrade`: the steps that turn on what an older raft-core could not apply.
+
+use clap::{Args, Subcommand};
+use raft_core_ops::cli::confirmation::Confirmation;
+use raft_core_ops::cli::output::result;
+use raft_core_ops::commands::particulars::Target as _;
+use raft_core_ops::program::Program;
+use serde_json::json;
+use telegraph_proto::admin::FinishUpgradeRequest;
+use telegraph_proto::admin::upgrade_service_client::UpgradeServiceClient;
+
+use crate::admin::SORT_TIMEOUT;
+use crate::cli::particulars::TargetArgs;
+
+#[derive(Subcommand)]
+pub(super) enum UpgradeCommand {
+    /// Let idempotency keys outlast outages, and refuse other requests under them. All nodes must
+    /// run, and none can return to a raft-core before 0.1.2.
+    Finish(Step),
+    /// Switch the tables to strict mode, in which keys sort by their `Ord`. All nodes must run.
+    /// Nothing changes if the rows do not suit it.
+    Strict(Step),
+}
+
+#[derive(Args)]
+pub(super) struct Step {
+    #[command(flatten)]
+    confirmation: Confirmation,
+    #[command(flatten)]
+    target: TargetArgs,
+}
+
+impl UpgradeCommand {
+    pub(super) async fn run(self, program: Program) -> anyhow::Result<()> {
+        let (Self::Finish(Step { confirmation, target })
+        | Self::Strict(Step { confirmation, target })) = &self;
+        let node = target.node(program, SORT_TIMEOUT)?;
+        let request = FinishUpgradeRequest {};
+        if let Self::Finish(_) = self {
+            confirmation.ask("After this, no node can return to a raft-core before 0.1.2.")?;
+            node.call(async |to| UpgradeServiceClient::new(to).finish_upgrade(request).await)
+                .await?;
+            result(target.wants_json(), &json!({ "finished": true }), "The upgrade is finished.");
+        } else {
+            confirmation.ask("Writes wait while the tables are sorted. This cannot be undone.")?;
+            node.call(async |to| UpgradeServiceClient::new(to).enable_strict_mode(request).await)
+                .await?;
+            result(
+                target.wants_json(),
+                &json!({ "strict": true }),
+                "The tables are in strict mode.",
+            );
+        }
+        Ok(())
+    }
+}

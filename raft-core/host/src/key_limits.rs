@@ -1,0 +1,74 @@
+//! Applies a node's flags to the cluster's limits of idempotency keys.
+//!
+//! One node can raise the limits. To lower them, all voters must have its flags, so that a node
+//! with outdated ones shortens the life of no key.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_core::ReadLevel;
+use raft_core_ops::admin::status::describe_all;
+use telegraph_proto::admin::KeyFlags;
+use tokio::time::sleep;
+
+use crate::replica::Replica;
+use crate::settings::Settings;
+
+/// Time for one attempt, and the longest pause between two.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The first pause. It doubles, because voters usually start soon after each other.
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+
+/// What keys have at best with the default limits.
+const DEFAULTS: KeyFlags = KeyFlags { keys: 131_072, ttl_seconds: 24 * 3600 };
+
+pub(crate) fn flags(settings: &Settings) -> Option<KeyFlags> {
+    let ttl = settings.idempotency_ttl.unwrap_or(Duration::from_hours(1));
+    let ttl_seconds = ttl.as_secs() + u64::from(ttl.subsec_nanos() > 0);
+    Some(KeyFlags { keys: settings.idempotency_keys?, ttl_seconds })
+}
+
+/// Runs until the node stops.
+pub(crate) async fn apply_flags(replica: Arc<Replica>) {
+    let Some(wanted) = replica.key_flags else { return };
+    loop {
+        insist(&replica, wanted).await;
+        // Two nodes may raise the limits at once, and the lower ones may arrive last.
+        sleep(TIMEOUT).await;
+        while !replica.key_limits().is_some_and(|in_force| lowers(in_force, wanted)) {
+            sleep(TIMEOUT).await;
+        }
+    }
+}
+
+fn lowers(new: KeyFlags, old: KeyFlags) -> bool {
+    new.keys < old.keys || new.ttl_seconds < old.ttl_seconds
+}
+
+async fn insist(replica: &Replica, wanted: KeyFlags) {
+    let mut pause = FIRST_PAUSE;
+    let mut reported = None;
+    while let Err(error) = Box::pin(attempt(replica, wanted)).await {
+        let error = error.to_string();
+        if reported.replace(error.clone()).as_ref() != Some(&error) {
+            tracing::warn!(error, "the limits of idempotency keys are not set yet; retrying");
+        }
+        sleep(pause).await;
+        pause = TIMEOUT.min(pause * 2);
+    }
+}
+
+async fn attempt(replica: &Replica, wanted: KeyFlags) -> anyhow::Result<()> {
+    let node = &replica.node;
+    node.wait_for_read(ReadLevel::Linearizable, TIMEOUT).await?;
+    if lowers(wanted, replica.key_limits().unwrap_or(DEFAULTS)) {
+        let cluster = describe_all(node, &|| replica.describe()).await;
+        let mut voters = cluster.members.into_iter().filter(|member| member.is_voter);
+        anyhow::ensure!(
+            voters.all(|voter| voter.status.and_then(|it| it.key_flags) == Some(wanted)),
+            "this node's flags would lower them, which needs the same flags on all voters"
+        );
+    }
+    Ok(node.set_key_limits(wanted.keys, Duration::from_secs(wanted.ttl_seconds), TIMEOUT).await?)
+}

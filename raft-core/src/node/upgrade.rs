@@ -1,0 +1,37 @@
+//! Switches an existing cluster to the rules of 0.1.2.
+
+use std::time::Duration;
+
+use raft_core_rpc::propose::{Propose as _, deadline};
+use tokio::time::Instant;
+
+use crate::node::Node;
+use crate::proposals::founding::rules_entry;
+use crate::types::upgrade::{RULES, UpgradeError};
+
+impl Node {
+    /// Switches all members to the [rules of 0.1.2](crate::guide::guarantees#idempotency-keys) for
+    /// idempotency keys. A cluster whose founders all ran that release has them already, and the
+    /// call then writes nothing.
+    ///
+    /// Call it on any member. Every member must answer, learners included. The call cannot be
+    /// undone, and rules out a rollback: a release before 0.1.2 stops at this entry.
+    pub async fn finish_upgrade(&self, timeout: Duration) -> Result<(), UpgradeError> {
+        let began = Instant::now();
+        let deadline = deadline(timeout);
+        self.read_before_proposing(timeout).await?;
+        if self.is_upgrade_finished() {
+            return Ok(());
+        }
+        let errors = [UpgradeError::Outdated, UpgradeError::Unreachable];
+        self.check_all_support(|hello| hello.rules >= RULES, errors, deadline).await?;
+        self.record(began, self.attempt(rules_entry(), deadline).await)?;
+        Ok(())
+    }
+
+    /// Returns whether this member has applied the switch of [`Node::finish_upgrade`].
+    #[must_use]
+    pub fn is_upgrade_finished(&self) -> bool {
+        self.running.engine.has_new_rules()
+    }
+}

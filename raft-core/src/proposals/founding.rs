@@ -1,0 +1,93 @@
+//! Gives a new cluster the rules of 0.1.2, if all of its founders have them.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use raft_core_rpc::propose::wire_command;
+use raft_core_types::command::Command;
+use raft_core_types::position::Position;
+use telegraph_proto::raft as proto;
+use tokio::sync::Mutex;
+use tokio::time::timeout;
+
+use crate::consensus::Engine;
+use crate::consensus::in_flight::{InFlight, Load};
+use crate::membership::abilities::Abilities;
+use crate::types::upgrade::RULES;
+
+/// Longest pause between two looks at founders that have not answered this leader yet.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Returns the entry that switches to the rules of 0.1.2.
+pub(crate) fn rules_entry() -> proto::Command {
+    let client_id = vec![0; 16].into();
+    let session = proto::Session { client_id, enables_rules: RULES, ..Default::default() };
+    wire_command(Command::new(Bytes::new()), Some(session))
+}
+
+#[derive(Debug)]
+pub(crate) struct Founding {
+    engine: Engine,
+    abilities: Arc<Abilities>,
+    started_empty: bool,
+    /// Whether the rules are not settled yet, as far as this node knows.
+    is_open: AtomicBool,
+    /// Last term in which this node has submitted the entry. Commands wait for the lock.
+    submitted_in: Mutex<u64>,
+}
+
+impl Founding {
+    pub(crate) fn new(engine: Engine, abilities: Arc<Abilities>, keep_old_rules: bool) -> Founding {
+        let started_empty = engine.is_fresh();
+        let is_open = (!keep_old_rules).into();
+        Founding { engine, abilities, started_empty, is_open, submitted_in: Mutex::new(0) }
+    }
+
+    /// Switches as soon as this node leads, because a restart would lose what it knows.
+    pub(crate) async fn run(self: Arc<Self>) {
+        let mut applied = self.engine.applied();
+        while self.is_open() {
+            self.switch().await;
+            if let Ok(Err(_)) = timeout(PAUSE, applied.changed()).await {
+                return;
+            }
+        }
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.is_open.load(Ordering::Relaxed)
+    }
+
+    /// Submits the entry if it is due, so that it precedes the commands that follow this call.
+    pub(crate) async fn switch(&self) {
+        let engine = &self.engine;
+        let mut submitted_in = self.submitted_in.lock().await;
+        // Only a leader that has applied an entry of its term knows the whole history.
+        let applied_term = engine.applied().borrow().map(|last| last.term);
+        if engine.has_new_rules() || !engine.has_no_history() {
+            return self.is_open.store(false, Ordering::Relaxed);
+        }
+        let is_due = |term: &u64| engine.view().is_leader_of(*term) && term != &*submitted_in;
+        let Some(term) = applied_term.filter(is_due) else { return };
+        // An older release's cluster is never new, even without a command: it may be rolled back.
+        // After a restart, only terms from the clock show that this release has formed it.
+        let began_at_clock = engine.is_in_term_gap(Position { term: 1, index: 0 });
+        if !(self.started_empty || began_at_clock) || !engine.is_founder().await {
+            return self.is_open.store(false, Ordering::Relaxed);
+        }
+        match self.abilities.all(&engine.other_members(), |it| it.rules >= RULES) {
+            None => {}
+            Some(false) => self.is_open.store(false, Ordering::Relaxed),
+            // The entry has no time, so that log time still begins with the first command.
+            Some(true) => {
+                if let Some(permit) = InFlight::new(Load { commands: 1, bytes: 1 }).admit(0)
+                    && engine.submit(&rules_entry(), Some(term), permit).await.is_ok()
+                {
+                    *submitted_in = term;
+                }
+            }
+        }
+    }
+}
