@@ -35,9 +35,10 @@ pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 4 * STREAM_WINDOW_BYTES;
 /// or with a single entry of the maximum size, plus framing.
 pub(crate) const MESSAGE_MAX_BYTES: usize = 10 << 20;
 
-/// Extra time for the TLS handshake of a bulk connection. On a narrow link, each handshake that is
-/// given up lengthens the queue in which the next one waits.
-const BULK_HANDSHAKE_GRACE: Duration = Duration::from_secs(4);
+/// Extra time for the handshake and the silence of a bulk connection with TLS. The receiver sees
+/// nothing until a whole record has arrived, which on a narrow link waits behind the handshakes of
+/// a starting member. Whatever is given up lengthens the queue for the next attempt.
+const BULK_TLS_GRACE: Duration = Duration::from_secs(3);
 
 /// Connections to one member.
 #[derive(Clone, Debug)]
@@ -95,9 +96,8 @@ impl Channels {
     ) -> Channels {
         let (transport, tasks) = (Arc::clone(transport), tasks.clone());
         let (connect_timeout, scale) = (config.connect_timeout, config.time_scale());
-        let handshake_grace = Duration::ZERO;
-        let dialer =
-            Dialer { transport, credentials, connect_timeout, handshake_grace, scale, tasks };
+        let tls_grace = Duration::ZERO;
+        let dialer = Dialer { transport, credentials, connect_timeout, tls_grace, scale, tasks };
         let (peers, receipts) = Default::default();
         Channels { inner: Arc::new(Inner { addresses, dialer, peers, receipts }) }
     }
@@ -190,8 +190,8 @@ impl Inner {
         dialed.rotate_left(turn);
         let channel = || self.dialer.channel(dialed.clone(), ReceiptCount::default());
         let (consensus, application) = (channel(), channel());
-        let handshake_grace = self.dialer.scale.of(BULK_HANDSHAKE_GRACE);
-        let patient = Dialer { handshake_grace, ..self.dialer.clone() };
+        let tls_grace = self.dialer.scale.of(BULK_TLS_GRACE);
+        let patient = Dialer { tls_grace, ..self.dialer.clone() };
         let bulk = patient.channel(dialed, self.receipts(id));
         let channels = PeerChannels { consensus, bulk, application, is_verified: Arc::default() };
         peers.insert(id, MemberChannels { channels: channels.clone(), known_addresses, wrong });
@@ -205,8 +205,8 @@ struct Dialer {
     transport: Arc<dyn Transport>,
     credentials: Option<CurrentCredentials>,
     connect_timeout: Duration,
-    /// Time beyond `connect_timeout` for a host that has accepted the connection.
-    handshake_grace: Duration,
+    /// Extra time for the handshake and the keepalive, if there is TLS.
+    tls_grace: Duration,
     scale: TimeScale,
     tasks: TaskSet,
 }
@@ -214,7 +214,8 @@ struct Dialer {
 impl Dialer {
     /// Creates a channel to the first reachable address of `known_addresses`, tried in this order.
     fn channel(&self, known_addresses: Vec<String>, count: ReceiptCount) -> Channel {
-        let timeout = self.scale.of(Keepalive::CALLER.timeout);
+        let grace = if self.credentials.is_some() { self.tls_grace } else { Duration::ZERO };
+        let timeout = self.scale.of(Keepalive::CALLER.timeout).saturating_add(grace);
         let keepalive = Keepalive::new(Keepalive::CALLER.interval, timeout);
         // The URI is a placeholder: the connector determines the address and the expected server
         // name.
@@ -270,8 +271,7 @@ impl Dialer {
         let began = Instant::now();
         match (timeout(limit, self.transport.connect(address)).await?, tls) {
             (Ok(stream), Some(tls)) => {
-                let left =
-                    limit.saturating_add(self.handshake_grace).saturating_sub(began.elapsed());
+                let left = limit.saturating_add(self.tls_grace).saturating_sub(began.elapsed());
                 let secured = timeout(left, tls.connect(stream)).await?;
                 Ok(secured.map(|stream| Box::new(stream) as AnyConnection))
             }

@@ -24,7 +24,8 @@ async fn a_node_that_has_lost_a_row_serves_nobody_until_it_is_rebuilt_or_overrid
     until("the schedule", async || wrong.log().contains("failed to make a backup")).await;
     assert_eq!(fs::read_dir(site.path("backups")).unwrap().count(), 0);
     site.ends("health --data-dir n2", 3, "empty data directory");
-    site.ends("doctor --data-dir n0", 1, "its data differs from a majority's");
+    let doctor = format!("doctor {}", site.flags(0, 3));
+    site.ends(&doctor, 1, "its data differs from a majority's");
     site.ends("backup file --data-dir n2", 0, "not to restore it");
     site.ends("backups file", 0, "FENCED");
     assert_eq!(send(wrong.get("/readyz")).await.0, 503);
