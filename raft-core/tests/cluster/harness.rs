@@ -45,6 +45,7 @@ pub(crate) struct Cluster {
     kept: Arc<Vec<Kept>>,
     /// Id of the cluster, set as soon as `members` contains nodes that did not form it.
     founders: Option<ClusterId>,
+    keep_old_rules: bool,
     pub(crate) adjust: Box<dyn Fn(&mut Config) + Send + Sync>,
 }
 
@@ -98,8 +99,15 @@ impl Cluster {
                 }
             })
             .prepare(move |id, _| Journal(machines[place(id)].clone()));
-        let mut cluster =
-            Cluster { cluster, members: Vec::new(), proxies, kept, founders: None, adjust };
+        let mut cluster = Cluster {
+            cluster,
+            members: Vec::new(),
+            proxies,
+            kept,
+            founders: None,
+            keep_old_rules,
+            adjust,
+        };
         cluster.members = (1..=size).map(|id| cluster.member(id)).collect();
         cluster
     }
@@ -158,6 +166,12 @@ impl Cluster {
         self.leader().await;
         until("everybody to know the members", async || {
             self.running().into_iter().all(|id| self.node(id).applied().index > 0)
+        })
+        .await;
+        // The leader writes this entry by itself, so it would otherwise appear amid a test.
+        until("the switch to the new rules", async || {
+            let has_switched = |id| self.node(id).is_upgrade_finished();
+            self.keep_old_rules || self.running().into_iter().all(has_switched)
         })
         .await;
     }
