@@ -161,6 +161,13 @@ impl NodeBuilder {
         self
     }
 
+    /// Proposes no wake-ups, so that the copy of a backup keeps its state while it is inspected.
+    #[doc(hidden)]
+    pub fn no_timers(mut self) -> NodeBuilder {
+        self.options.no_timers = true;
+        self
+    }
+
     /// Lets a new cluster begin with the rules of 0.1.1, which that release can then join and open,
     /// until [`Node::finish_upgrade`]. Give it to all founders.
     pub fn keep_old_rules(mut self, keep: bool) -> NodeBuilder {

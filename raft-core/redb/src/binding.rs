@@ -10,6 +10,7 @@ use std::sync::Weak;
 use raft_core::command::codec;
 use raft_core::command::schema::Checksum;
 use raft_core::error::MachineError;
+use raft_core_types::schema::StoredForm;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -38,6 +39,8 @@ pub(crate) struct RowType {
     /// Decodes a row, and returns the bytes under which it lies.
     pub(crate) key_of: fn(Slot, &[u8]) -> Result<Vec<u8>, MachineError>,
     pub(crate) checksum: fn() -> Checksum,
+    pub(crate) key_form: fn() -> StoredForm,
+    pub(crate) value_form: fn() -> StoredForm,
 }
 
 struct Binding {

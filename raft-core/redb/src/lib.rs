@@ -20,6 +20,8 @@ mod comparison;
 mod database;
 mod file;
 mod image;
+#[doc(hidden)]
+pub mod inspection;
 mod journal;
 mod machine;
 mod node;

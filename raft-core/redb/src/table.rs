@@ -10,6 +10,7 @@ use raft_core::command::codec;
 use raft_core::command::schema::Checksum;
 use raft_core::error::MachineError;
 use raft_core_types::flaws::flaws_of;
+use raft_core_types::schema::StoredForm;
 use serde::de::{DeserializeOwned, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -288,6 +289,8 @@ where
             compare: (!is_plain::<K>()).then_some(compare::<K>),
             key_of: Self::key_of,
             checksum: Checksum::for_rows::<K, V>,
+            key_form: StoredForm::of::<K>,
+            value_form: StoredForm::of::<V>,
         };
         match next_place(row_type) {
             Some(place) => Ok(Table::at(place)),

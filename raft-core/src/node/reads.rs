@@ -88,6 +88,23 @@ impl Node {
         runner.answer_one(query, deadline).await
     }
 
+    /// Repeats queries on the local state, which may be of any age. Returns the answers to as many
+    /// of the first ones as take about a millisecond, and to at least one.
+    #[doc(hidden)]
+    pub async fn repeat_queries(
+        &self,
+        queries: Vec<Bytes>,
+        timeout: Duration,
+    ) -> Vec<Result<Answer<Bytes>, QueryError>> {
+        match &self.running.queries {
+            _ if self.is_fenced() => {
+                vec![Err(QueryError::Unavailable(ReadError::Fenced.to_string()))]
+            }
+            Some(runner) => runner.answer_some(queries, deadline(timeout)).await,
+            None => vec![Err(QueryError::Unsupported)],
+        }
+    }
+
     /// Returns the command at a position that a reply has named, once this member has applied it.
     /// It is `None` after `timeout`, and if a snapshot has replaced the entry.
     pub async fn command_at(&self, at: Position, timeout: Duration) -> Option<AppliedCommand> {

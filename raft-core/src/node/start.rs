@@ -170,8 +170,11 @@ pub(crate) async fn start(
         status: status_seen,
         queries,
     };
+    let has_timers = !parts.options.no_timers;
     let running = open(parts, status, sockets, services);
-    running.leading.tasks.spawn(wake_up::run(running.leading.clone(), wake_ups));
+    if has_timers {
+        running.leading.tasks.spawn(wake_up::run(running.leading.clone(), wake_ups));
+    }
     running.leading.tasks.spawn(Arc::clone(&running.forward.proposer.founding).run());
     if running.forward.proposer.has_strict_mode() {
         let (leading, members) = (running.leading.clone(), running.members.clone());

@@ -17,7 +17,7 @@ use raft_core_types::schema::QueryTypes;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::tagged_answer::Result as Outcome;
 use tokio::runtime::Handle;
-use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use crate::consensus::Engine;
@@ -34,6 +34,10 @@ const PLACES: usize = 16 * WINDOW as usize;
 
 /// Time after which the queries of one stream give way to commands and other streams.
 const TURN: Duration = Duration::from_millis(1);
+
+/// Turns at a time on a machine that can be read while it applies commands. Each takes one of
+/// tokio's blocking threads, which the engine needs too.
+const CONCURRENT_TURNS: usize = 128;
 
 /// Maximum length of the text of a failure, in characters.
 const DETAIL_CHARS: usize = 1024;
@@ -55,8 +59,9 @@ pub(crate) struct QueryRunner {
     max_nesting: u32,
     engine: Engine,
     machine: Machine,
-    /// Held while a turn is queued or runs, so that commands wait for at most one.
-    turn: Arc<Mutex<()>>,
+    /// Held while a turn is queued or runs. If turns run on the machine's thread, there is only
+    /// one, so that commands wait for at most one.
+    turns: Arc<Semaphore>,
 }
 
 /// A query whose level the state has reached.
@@ -75,13 +80,14 @@ impl QueryRunner {
         options: &StartOptions,
     ) -> QueryRunner {
         let [query, found] = types.to_texts();
+        let is_concurrent = machine.typed.as_ref().is_some_and(|it| it.queries.is_some());
         QueryRunner {
             types: proto::QueryTypes { query, found },
             places: Arc::new(Semaphore::new(PLACES)),
             layouts: Arc::new(types.clone()),
             engine: engine.clone(),
             machine: machine.clone(),
-            turn: Arc::default(),
+            turns: Semaphore::new(if is_concurrent { CONCURRENT_TURNS } else { 1 }).into(),
             streams: QueryStreams::new(options.max_query_streams),
             max_nesting: options.max_nesting,
         }
@@ -94,7 +100,7 @@ impl QueryRunner {
         ready: &mut VecDeque<ReadyQuery>,
     ) -> Option<Vec<proto::TaggedAnswer>> {
         let turn = Turn {
-            _guard: Arc::clone(&self.turn).lock_owned().await,
+            _guard: Arc::clone(&self.turns).acquire_owned().await.ok()?,
             queries: std::mem::take(ready),
             engine: self.engine.clone(),
             layouts: Arc::clone(&self.layouts),
@@ -140,16 +146,33 @@ impl QueryRunner {
         let mut ready = VecDeque::from([ReadyQuery { tag: 0, payload, deadline, _places: None }]);
         let answers = timeout_at(deadline, self.take_turn(&mut ready)).await;
         let answers = answers.map_err(|_| QueryError::Unavailable(BUSY.into()))?;
-        match answers.and_then(|mut answers| answers.pop()?.result) {
-            Some(Outcome::Found(proto::Found { position, payload })) => {
-                let proto::Position { term, index } = position.unwrap_or_default();
-                Ok(Answer { position: Position { term, index }, value: payload })
-            }
-            Some(Outcome::Failed(why)) => Err(QueryError::Failed(why)),
-            Some(Outcome::TooLarge(_)) => Err(QueryError::AnswerTooLarge),
-            Some(Outcome::NotNow(why)) => Err(QueryError::Unavailable(why)),
-            None => Err(QueryError::Unavailable("the node has stopped".into())),
+        result_of(answers.and_then(|mut answers| answers.pop()?.result))
+    }
+
+    /// Answers as many of the first queries as fit into one turn, and at least one.
+    pub(crate) async fn answer_some(
+        &self,
+        queries: Vec<Bytes>,
+        deadline: Instant,
+    ) -> Vec<Result<Answer<Bytes>, QueryError>> {
+        let ready = |payload| ReadyQuery { tag: 0, payload, deadline, _places: None };
+        match self.take_turn(&mut queries.into_iter().map(ready).collect()).await {
+            Some(answers) => answers.into_iter().map(|it| result_of(it.result)).collect(),
+            None => vec![result_of(None)],
         }
+    }
+}
+
+fn result_of(outcome: Option<Outcome>) -> Result<Answer<Bytes>, QueryError> {
+    match outcome {
+        Some(Outcome::Found(proto::Found { position, payload })) => {
+            let proto::Position { term, index } = position.unwrap_or_default();
+            Ok(Answer { position: Position { term, index }, value: payload })
+        }
+        Some(Outcome::Failed(why)) => Err(QueryError::Failed(why)),
+        Some(Outcome::TooLarge(_)) => Err(QueryError::AnswerTooLarge),
+        Some(Outcome::NotNow(why)) => Err(QueryError::Unavailable(why)),
+        None => Err(QueryError::Unavailable("the node has stopped".into())),
     }
 }
 
@@ -158,7 +181,7 @@ type Ask<'a> = &'a dyn Fn(&[u8]) -> Option<Result<Answer<Bytes>, String>>;
 
 /// The queries of one stream, while it has the turn.
 struct Turn {
-    _guard: OwnedMutexGuard<()>,
+    _guard: OwnedSemaphorePermit,
     queries: VecDeque<ReadyQuery>,
     engine: Engine,
     layouts: Arc<QueryTypes>,

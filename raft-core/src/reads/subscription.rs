@@ -43,6 +43,8 @@ pub struct Subscription {
     /// Index up to which `ready` may have commands that were skipped.
     unsure_upto: u64,
     page: ReplyPage,
+    /// Index after which it waits for no further entry.
+    pub(crate) last_index: u64,
 }
 
 /// An applied command, and the encoded reply of a typed machine.
@@ -74,6 +76,7 @@ impl Subscription {
             ready,
             unsure_upto: 0,
             page: ReplyPage::default(),
+            last_index: u64::MAX,
         }
     }
 
@@ -135,6 +138,9 @@ impl Subscription {
                 }
             }
             self.returned = self.read;
+            if self.is_known && self.read.index >= self.last_index {
+                return Ok(None);
+            }
             let Some(applied) = self.reached().await else { return Ok(None) };
             let stretch = self.changes.read(self.read, self.is_known, applied).await?;
             assert!(stretch.last.index <= applied.index, "only what is applied is returned");

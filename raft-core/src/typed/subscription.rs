@@ -70,6 +70,14 @@ impl<M: Protocol> TypedSubscription<M> {
         Ok(None)
     }
 
+    /// Lets the subscription end, instead of waiting, once it has reached or passed `last`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ending_at(mut self, last: Position) -> TypedSubscription<M> {
+        self.subscription.last_index = last.index;
+        self
+    }
+
     /// Returns the current position. A new subscription from this position, on any member,
     /// continues with the next command.
     #[must_use]

@@ -9,6 +9,7 @@ use crate::types::formation_veto::FormationVeto;
 pub(crate) struct StartOptions {
     pub(crate) never_votes: bool,
     pub(crate) no_fence: bool,
+    pub(crate) no_timers: bool,
     pub(crate) keep_old_rules: bool,
     pub(crate) terms_from_clock: bool,
     pub(crate) veto_formation: Option<FormationVeto>,
@@ -24,6 +25,7 @@ impl Default for StartOptions {
             never_votes: false,
             veto_formation: None,
             no_fence: false,
+            no_timers: false,
             keep_old_rules: false,
             terms_from_clock: false,
             max_nesting: NESTING_LEVELS,

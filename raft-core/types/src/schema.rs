@@ -10,11 +10,14 @@
 //! - `checksum.rs` sums encoded values whatever the order of their maps, and `specimens.rs` makes
 //!   a value for each part of a type.
 //! - `queries.rs`: the layouts of queries, which are not stored.
+//! - `stored_form.rs` and `json.rs` show encoded values to people.
 
 mod change;
 mod checksum;
 mod compare;
 mod description;
+#[cfg(feature = "json")]
+mod json;
 pub(crate) mod layout;
 mod payload;
 mod probe;
@@ -22,6 +25,7 @@ mod queries;
 mod request;
 mod sample;
 pub(crate) mod specimens;
+mod stored_form;
 mod text;
 pub(crate) mod trace;
 mod types;
@@ -35,4 +39,6 @@ pub use change::{SchemaChange, Subject};
 pub use checksum::Checksum;
 pub use description::{Comparison, Schema, Unchecked};
 pub use queries::QueryTypes;
+#[doc(hidden)]
+pub use stored_form::StoredForm;
 pub use types::Types;

@@ -6,9 +6,10 @@ use std::path::Path;
 
 use bytes::{Buf as _, Bytes};
 use raft_core_types::member::NodeId;
+use raft_core_types::position::Position;
 use raft_core_types::schema::{Schema, Types};
 use telegraph_proto::raft::entry::Payload;
-use telegraph_proto::raft::{BackupHead, Entry};
+use telegraph_proto::raft::{BackupHead, Command, Entry};
 
 use crate::storage::offline::backup::lineage_of;
 use crate::storage::offline::backup_file::reader::{BackupItem, BackupReader};
@@ -60,12 +61,20 @@ impl BackupContents {
     /// Returns the next command as it was proposed. The state machine may have rejected it, and a
     /// retried one may appear twice.
     pub fn next_command(&mut self) -> Result<Option<Bytes>, OfflineError> {
-        while let Some(payload) = next_payload(&mut self.reader)? {
+        Ok(self.next_proposal()?.map(|(_, command)| command.payload))
+    }
+
+    /// Works like [`next_command`](Self::next_command), and returns the whole entry.
+    #[doc(hidden)]
+    pub fn next_proposal(&mut self) -> Result<Option<(Position, Command)>, OfflineError> {
+        while let Some(item) = self.reader.next()? {
             // The engine's own entries have the sequence number 0.
-            if let Payload::Command(command) = payload
+            if let BackupItem::Entry(entry, _) = item
+                && let Some(Payload::Command(command)) = entry.payload
                 && command.session.as_ref().is_none_or(|session| session.sequence > 0)
             {
-                return Ok(Some(command.payload));
+                let at = entry.position.unwrap_or_default();
+                return Ok(Some((Position { term: at.term, index: at.index }, command)));
             }
         }
         Ok(None)

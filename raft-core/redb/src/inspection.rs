@@ -1,0 +1,56 @@
+//! Reads all tables without naming their types, for the host's `dump`.
+
+use std::fmt;
+use std::sync::Arc;
+
+use raft_core::error::MachineError;
+use raft_core_types::schema::StoredForm;
+
+use crate::binding::row_types;
+use crate::file::File;
+use crate::machine::RedbMachine;
+use crate::reader::Reader;
+use crate::transaction::{End, Scan, Transaction};
+
+/// A table, which is also an iterator of its rows. Each is an encoded key, followed by its value.
+#[non_exhaustive]
+pub struct RawTable {
+    pub name: String,
+    pub key: StoredForm,
+    pub value: StoredForm,
+    transaction: Arc<Transaction>,
+    scan: Scan,
+}
+
+/// Returns all tables as of one commit. Blocks on the disk.
+pub fn tables<M: RedbMachine>(reader: &Reader<M>) -> Result<Vec<RawTable>, MachineError> {
+    let view = reader.with_file(File::read)?;
+    let types = row_types::<M>()?;
+    let mut names = StoredForm::of::<M>().fields();
+    if names.len() != types.len() {
+        names = (0..types.len()).map(|nth| nth.to_string()).collect();
+    }
+    let all = names.into_iter().zip(types).zip(&view.head.tables);
+    Ok(Vec::from_iter(all.map(|((name, of), &number)| RawTable {
+        name,
+        key: (of.key_form)(),
+        value: (of.value_form)(),
+        transaction: Arc::clone(&view.transaction),
+        scan: Scan::all(view.transaction.slot(number, of.compare)),
+    })))
+}
+
+impl Iterator for RawTable {
+    type Item = Result<Vec<u8>, MachineError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let found = self.scan.step(&self.transaction, End::Front).transpose()?;
+        Some(found.map(|(_, row)| row))
+    }
+}
+
+impl fmt::Debug for RawTable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RawTable").field("name", &self.name).finish_non_exhaustive()
+    }
+}
