@@ -316,6 +316,13 @@ stage_host() {
   git rev-parse || missing "a git clone"
   need curl curl
   python3 -c 'import ensurepip' || install_packages python3-venv || missing "Python with venv"
+  need /usr/sbin/nginx nginx-light
+  need javac default-jdk-headless
+  if ! node --experimental-eventsource --eval EventSource 2>/dev/null; then
+    micromamba create --quiet --yes --prefix "$tools/node" --channel conda-forge nodejs=22 ||
+      missing "Node 20.18 or later, or micromamba to install it"
+    PATH=$tools/node/bin:$PATH
+  fi
   raft-core/host/test-outside.sh
 }
 

@@ -2,10 +2,11 @@
 # Follows TUTORIAL.md outside the checkout, with the last commit. It needs the ports 7001 to 7004 and
 # 8000 to 8004, and for `git` a Docker engine without a stack, image or volume named after `seats`.
 #
-#   raft-core/host/test-outside.sh [git] [packages] [callers]     all three by default
+#   raft-core/host/test-outside.sh [git] [packages] [callers] [proxy] [floats]     all by default
 #
 # `git` and `packages` name the source of the crates; only `git` goes on to Docker Swarm. `callers` runs
-# a generated Python client through KILLS (50) kills of the leader, and then schemathesis.
+# a generated Python client through KILLS (50) kills of the leader, and then schemathesis. `proxy`
+# runs Python, Java and Node behind nginx. `floats` builds a service without the workspace's features.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
@@ -91,12 +92,34 @@ test_callers() {
   PATH=$tools/bin:$target/debug/examples:$PATH
   seats openapi >openapi.json
   openapi-python-client generate --path openapi.json --meta none --fail-on-warning --output-path seats_client
-  PYTHONPATH=. timeout 1200 python "$root/raft-core/host/tests/callers.py" "${KILLS:-50}"
+  PYTHONPATH=. timeout 1200 python -B "$root/raft-core/host/tests/callers.py" "${KILLS:-50}"
 }
 
-(($#)) || set -- git packages callers
+test_proxy() {
+  (cd "$root" && cargo build --locked --example seats)
+  PATH=$target/debug/examples:$PATH:/usr/sbin PYTHONPATH=$root/raft-core/host/tests \
+    timeout 1200 python3 -B "$root/raft-core/host/tests/proxy/behind_nginx.py"
+}
+
+# The tutorial's service, in which a holder is a list of floats.
+test_floats() {
+  touch patches
+  {
+    sed -e "s|path = \"../telegraph/[^\"]*\"|git = \"file://$root\"|" -e 's/String/Vec<f64>/' \
+      -e '/^const NAME_BYTES/s/100/1000/' -e '/^curl -s localhost/,$d' "$root/raft-core/host/TUTORIAL.md"
+    cat <<'BASH'
+floats=$(python3 -c 'import random; print([random.uniform(-180, 180) for _ in range(1000)])')
+curl -sf localhost:8000/v1/commands --json "{\"Buy\": {\"name\": $floats}}"
+curl -sf localhost:8000/v1/queries --json '{"Holders": {"from": 0}}' >answer
+python3 -c "import json, sys; sys.exit(json.load(open('answer'))['value'] != [$floats] and 'floats have changed' or 0)"
+```
+BASH
+  } | follow_tutorial
+}
+
+(($#)) || set -- git floats packages callers proxy
 for part; do
-  declare -F "test_$part" >/dev/null || fail "there is no part '$part'; give git, packages or callers"
+  declare -F "test_$part" >/dev/null || fail "there is no part '$part'; give git, packages, callers, proxy or floats"
   mkdir "$scratch/$part"
   cd "$scratch/$part"
   "test_$part"

@@ -16,17 +16,21 @@ use telegraph_proto::admin::backup_stream_service_server::{
     BackupStreamService, BackupStreamServiceServer,
 };
 use telegraph_proto::admin::clock_service_server::{ClockService, ClockServiceServer};
+use telegraph_proto::admin::inspection_service_server::{
+    InspectionService, InspectionServiceServer,
+};
 use telegraph_proto::admin::upgrade_service_server::{UpgradeService, UpgradeServiceServer};
 use telegraph_proto::admin::{
     AcceptClockRequest, Account, AccountPage, Caller, ChangeAccountRequest, ChangeReply,
     ChangeRequest, ClusterStatus, CompactReply, CompactRequest, DescribeAccountRequest,
     DescribeClusterRequest, DescribeManagerRequest, Done, FinishUpgradeRequest, Invitation,
     InviteRequest, ListAccountsRequest, LogFilter, ManagerStatus, ReadBackupRequest,
-    TakeSnapshotReply, TakeSnapshotRequest,
+    ReadLogRequest, ReadStateRequest, TakeSnapshotReply, TakeSnapshotRequest,
 };
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
+use crate::inspection::{Inspector, Lines, Subject};
 use crate::logging;
 use crate::replica::Replica;
 
@@ -58,12 +62,14 @@ impl Admin {
     }
 
     /// Connects both services with the started node, and returns the one for the socket.
-    pub(crate) fn for_owner_of(self, replica: &Arc<Replica>) -> Routes {
+    pub(crate) fn for_owner_of(self, replica: &Arc<Replica>, inspector: Inspector) -> Routes {
         self.replica.get_or_init(|| Arc::clone(replica));
         let owner = Admin { is_for_owner: true, ..self };
         let backups = BackupStreamServiceServer::new(owner.clone());
+        let inspection = Inspection { node: replica.node.clone(), inspector };
         owner
             .for_nodes()
+            .add_service(InspectionServiceServer::new(inspection))
             .add_service(backups)
             .add_service(UpgradeServiceServer::new(owner.clone()))
             .add_service(ClockServiceServer::new(owner))
@@ -210,6 +216,34 @@ impl ClockService for Admin {
         }
         Box::pin(node.accept_clock(QUORUM_TIMEOUT)).await.map_err(refused)?;
         Ok(Response::new(Done {}))
+    }
+}
+
+struct Inspection {
+    node: Node,
+    inspector: Inspector,
+}
+
+impl Inspection {
+    async fn show(&self, subject: Subject) -> Answer<Lines> {
+        // Without a quorum, the operator still wants to see what this node has.
+        let _ = self.node.wait_for_read(ReadLevel::Linearizable, QUORUM_TIMEOUT / 2).await;
+        Ok(Response::new((self.inspector)(subject)))
+    }
+}
+
+#[tonic::async_trait]
+impl InspectionService for Inspection {
+    type ReadLogStream = Lines;
+    type ReadStateStream = Lines;
+
+    async fn read_log(&self, request: Request<ReadLogRequest>) -> Answer<Lines> {
+        let after = request.into_inner().after.map(|text| text.parse()).transpose();
+        self.show(Subject::Log { after: after.map_err(refused)? }).await
+    }
+
+    async fn read_state(&self, request: Request<ReadStateRequest>) -> Answer<Lines> {
+        self.show(Subject::State { table: request.into_inner().table }).await
     }
 }
 

@@ -6,14 +6,22 @@ use axum::Router;
 use clap::ArgMatches;
 use futures_util::future::BoxFuture;
 use raft_core::error::StartError;
-use raft_core::{Node, NodeBuilder};
+use raft_core::offline::contents::BackupContents;
+use raft_core::{Node, NodeBuilder, Position};
 use raft_core_ops::backup::catalogue::ReadContent;
 use raft_core_ops::program::Program;
 
 use crate::gateway::state::Gateway;
+use crate::inspection::{Inspector, Lines};
 
 /// Creates all routes of a started node. It runs on the threads that serve HTTP.
 pub(crate) type MakeRouter<'a> = Box<dyn FnOnce(&Arc<Gateway>) -> Router + Send + 'a>;
+
+pub(crate) struct Started<'a> {
+    pub(crate) node: Node,
+    pub(crate) inspector: Inspector,
+    pub(crate) make_router: MakeRouter<'a>,
+}
 
 pub(crate) trait Application: Sync {
     fn program(&self) -> Program;
@@ -23,6 +31,9 @@ pub(crate) trait Application: Sync {
     /// Adds the application's own flags to `serve`.
     fn add_flags(&self, serve: clap::Command) -> clap::Command;
 
+    /// Returns the host's scopes and the application's.
+    fn scopes(&self) -> &[&'static str];
+
     /// Returns the OpenAPI document.
     fn document(&self) -> String;
 
@@ -30,5 +41,14 @@ pub(crate) trait Application: Sync {
         &'a self,
         builder: NodeBuilder,
         flags: &'a ArgMatches,
-    ) -> BoxFuture<'a, Result<(Node, MakeRouter<'a>), StartError>>;
+    ) -> BoxFuture<'a, Result<Started<'a>, StartError>>;
+
+    /// Starts a node without the application's settings, routes and tasks.
+    fn start_copy(
+        &self,
+        builder: NodeBuilder,
+    ) -> BoxFuture<'_, Result<(Node, Inspector), StartError>>;
+
+    /// Returns the commands of a backup as they were proposed.
+    fn proposals(&self, backup: BackupContents, after: Option<Position>) -> Lines;
 }

@@ -1,6 +1,7 @@
 //! The command line: its commands, and the exit code of each failure.
 
 mod credentials;
+mod inspect;
 mod particulars;
 mod sources;
 mod status;
@@ -24,6 +25,7 @@ use tracing::Level;
 
 use crate::application::Application;
 use crate::cli::credentials::{CertsCommand, TokenCommand};
+use crate::cli::inspect::{DumpArgs, LogArgs};
 use crate::cli::particulars::{DestinationArgs, TargetArgs};
 use crate::cli::upgrade::UpgradeCommand;
 use crate::server;
@@ -64,6 +66,10 @@ enum Command {
     Member(MemberCommand<TargetArgs>),
     #[command(flatten)]
     Common(commands::Command<TargetArgs, DestinationArgs>),
+    /// Print the applied commands with their replies, as lines of JSON.
+    Log(LogArgs),
+    /// Print the state, or the rows of the tables, as lines of JSON.
+    Dump(DumpArgs),
     /// Turn on what a newer raft-core offers, once all nodes run it.
     #[command(subcommand)]
     Upgrade(UpgradeCommand),
@@ -91,7 +97,7 @@ pub(crate) fn run(application: &dyn Application, arguments: &[OsString]) -> Exit
     })
 }
 
-fn definition(application: &dyn Application) -> clap::Command {
+pub(crate) fn definition(application: &dyn Application) -> clap::Command {
     let name = application.program().name;
     let about = format!("A replicated service. To try it, run `{name} serve --dev`.");
     let codes = "Exit codes: 0 done; 1 failed; 2 wrong usage or settings; 3 not ready; 4 this node \
@@ -99,7 +105,11 @@ fn definition(application: &dyn Application) -> clap::Command {
     let with_own = |serve: clap::Command| {
         application.add_flags(serve.next_help_heading("Application")).about(SERVE).long_about(None)
     };
+    let with_scopes = |add: clap::Command| {
+        add.mut_arg("allow", |allow| allow.value_parser(application.scopes().to_vec()))
+    };
     Command::augment_subcommands(clap::Command::new(name))
+        .mut_subcommand("token", |token| token.mut_subcommand("add", with_scopes))
         .mut_subcommand("serve", with_own)
         .mut_subcommand("serve", switches::add)
         .mut_subcommand("doctor", switches::add)
@@ -121,7 +131,9 @@ async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Re
             Box::pin(server::serve(application, *it, serve.unwrap_or(all))).await?
         }
         Command::Certs(command) => command.run(program)?,
-        Command::Token(command) => command.run()?,
+        Command::Token(command) => command.run(application.scopes())?,
+        Command::Log(log) => log.run(application).await?,
+        Command::Dump(dump) => dump.run(application).await?,
         Command::Status(target) => {
             let cluster = target.node(program, Duration::ZERO)?.cluster().await?;
             return Ok(status::print_status(&cluster, target.wants_json()));

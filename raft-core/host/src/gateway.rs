@@ -1,44 +1,69 @@
 //! The HTTP API: its routes, and who may call each.
 
-pub(crate) mod calls;
+pub(crate) mod answered;
+pub(crate) mod backend;
+pub(crate) mod body;
+pub(crate) mod call;
 mod canonical;
 mod changes;
+mod commands;
+mod events;
+mod exchange;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod guard;
 pub(crate) mod openapi;
-mod problem;
+pub(crate) mod problem;
+mod queries;
+mod quotas;
 pub(crate) mod state;
+mod traffic;
+mod watcher;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::middleware::from_fn_with_state;
-use axum::response::IntoResponse;
-use axum::routing::{MethodRouter, get};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodRouter, get, post};
+use axum::{Extension, Router};
+use futures_util::future::BoxFuture;
 
+use crate::gateway::backend::Backend;
+use crate::gateway::call::{COMMANDS_PATH, Call};
 use crate::gateway::guard::{Access, guard};
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::state::Gateway;
+use crate::sample::{self, Samples};
+use crate::service::Service;
 
 type Shared = State<Arc<Gateway>>;
 
+/// What the application adds to the API.
+pub(crate) struct Additions {
+    pub(crate) private: Router,
+    pub(crate) public: Router,
+    pub(crate) metrics: Arc<dyn Fn() -> Vec<BoxFuture<'static, Samples>> + Send + Sync>,
+}
+
 /// Puts the guard before the host's routes and the application's.
-pub(crate) fn router(
+pub(crate) fn router<S: Service>(
     gateway: &Arc<Gateway>,
-    [commands, queries, changes]: [MethodRouter; 3],
-    private: Router,
-    public: Router,
+    backend: Backend<S>,
+    Additions { private, public, metrics }: Additions,
 ) -> Router {
+    let metrics = move |State(gateway): Shared| async move {
+        let page = gateway.metrics() + &sample::collect(metrics()).await;
+        ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page)
+    };
     let guarded = |access| from_fn_with_state((Arc::clone(gateway), access), guard);
     let shared = |route: MethodRouter<Arc<Gateway>>| route.with_state(Arc::clone(gateway));
     let own = [
-        ("/v1/commands", Access::Scope("commands"), commands),
-        ("/v1/queries", Access::Scope("queries"), queries),
-        ("/v1/changes", Access::Scope("changes"), changes),
-        ("/metrics", Access::Scope("metrics"), shared(get(metrics))),
+        (COMMANDS_PATH, Access::Scope("commands"), post(command::<S>)),
+        ("/v1/queries", Access::Scope("queries"), post(query::<S>)),
+        ("/v1/changes", Access::Scope("changes"), get(changes::<S>)),
+        ("/metrics", Access::Metrics, shared(get(metrics))),
         ("/openapi.json", Access::AnyToken, shared(get(document))),
         ("/livez", Access::Probe, get("alive\n")),
         ("/readyz", Access::Probe, shared(get(readyz))),
@@ -56,16 +81,28 @@ pub(crate) fn router(
         // A fallback of the application would have no clear owner among the two.
         router = router.merge(routes.layer(guarded(access)).reset_fallback());
     }
-    router
+    router.layer(Extension(Arc::new(backend)))
+}
+
+async fn command<S: Service>(call: Call<S>) -> Result<Response, Problem> {
+    call.allow_parameters(&[])?;
+    Ok(call.command(&call.json()?).await?.into_response())
+}
+
+async fn query<S: Service>(call: Call<S>) -> Result<Response, Problem> {
+    call.allow_parameters(queries::PARAMETERS)?;
+    let asking = call.query(&call.json()?);
+    Ok(asking.await?.into_response())
+}
+
+async fn changes<S: Service>(call: Call<S>) -> Result<Response, Problem> {
+    call.allow_parameters(&["after"])?;
+    call.changes().await
 }
 
 async fn readyz(State(gateway): Shared) -> Result<&'static str, Problem> {
     let ready = gateway.replica.readiness().and_then(|()| gateway.replica.takes_writes());
     ready.map(|()| "ready\n").map_err(|why| Kind::Unavailable.because(why))
-}
-
-async fn metrics(State(gateway): Shared) -> impl IntoResponse {
-    ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], gateway.metrics())
 }
 
 async fn document(State(gateway): Shared) -> impl IntoResponse {

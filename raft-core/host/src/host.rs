@@ -8,22 +8,19 @@ use std::sync::Arc;
 
 use axum::Router;
 use clap::{ArgMatches, Args};
-use futures_util::future::BoxFuture;
-use raft_core::error::StartError;
+use raft_core::NodeBuilder;
 use raft_core::query::Queries;
-use raft_core::{Node, NodeBuilder};
-use raft_core_ops::backup::catalogue::ReadContent;
-use raft_core_ops::program::Program;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::application::{Application, MakeRouter};
-use crate::gateway::calls::{Authorize, Calls, UnknownFields};
-use crate::gateway::openapi::{self, Payloads};
-use crate::gateway::state::Gateway;
-use crate::service::{CommandOf, InMemory, ReplyOf, Service, backup_content};
+use crate::cli;
+use crate::gateway::body::UnknownFields;
+use crate::gateway::openapi::Payloads;
+use crate::gateway::openapi::operation::Operation;
+use crate::parts::Parts;
+use crate::sample::Samples;
+use crate::service::{ChangeOf, CommandOf, InMemory, ReplyOf, Service};
 use crate::tokens::Caller;
-use crate::{cli, gateway};
 
 /// Chooses the state machine of a program.
 ///
@@ -54,41 +51,17 @@ impl Host {
 #[non_exhaustive]
 pub struct NoFlags {}
 
-type Routes<S> = Box<dyn Fn(<S as Service>::Node, &ArgMatches) -> Router + Send + Sync>;
-type Configure = Box<dyn Fn(NodeBuilder, &ArgMatches) -> NodeBuilder + Send + Sync>;
-
 /// A program with the service `S` and the application's own flags `F`. End with
 /// [`run`](HostBuilder::run).
 #[must_use = "a host does nothing until it runs"]
 pub struct HostBuilder<S: Service, F = NoFlags> {
-    parts: Parts<S>,
+    pub(crate) parts: Parts<S>,
     flags: PhantomData<fn() -> F>,
-}
-
-struct Parts<S: Service> {
-    name: &'static str,
-    add_flags: fn(clap::Command) -> clap::Command,
-    payloads: fn(UnknownFields) -> Payloads,
-    unknown_fields: UnknownFields,
-    routes: Vec<Routes<S>>,
-    public_routes: Vec<Routes<S>>,
-    configure: Vec<Configure>,
-    authorize: Authorize<S>,
 }
 
 impl<S: Service> HostBuilder<S> {
     fn new(name: &'static str) -> HostBuilder<S> {
-        let parts = Parts {
-            name,
-            add_flags: |serve| serve,
-            payloads: |_| Payloads::untyped(),
-            unknown_fields: UnknownFields::Ignored,
-            routes: Vec::new(),
-            public_routes: Vec::new(),
-            configure: Vec::new(),
-            authorize: Arc::new(|_, _| true),
-        };
-        HostBuilder { parts, flags: PhantomData }
+        HostBuilder { parts: Parts::new(name), flags: PhantomData }
     }
 
     /// Adds the application's own flags to `serve`. Like the host's, each can also come from an
@@ -111,7 +84,7 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
         S::Query: JsonSchema,
         S::Found: JsonSchema,
     {
-        self.parts.payloads = Payloads::of::<CommandOf<S>, ReplyOf<S>, S::Query, S::Found>;
+        self.parts.payloads = Payloads::of::<CommandOf<S>, ReplyOf<S>, S::Query, S::Found>();
         self
     }
 
@@ -124,8 +97,8 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
         self
     }
 
-    /// Adds routes that need a valid token, of any scope. Their handlers can extract
-    /// `Extension<Caller>`, and have the same limits as the host's.
+    /// Adds routes that need a valid token, of any scope. Their handlers can extract a
+    /// [`Call`](crate::Call) or `Extension<Caller>`, and have the same limits as the host's.
     ///
     /// `routes` may also spawn tasks, which end with the node. It runs again if the node has to
     /// rejoin its cluster.
@@ -153,15 +126,65 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
         self
     }
 
-    /// Decides whether a caller may send a command to `/v1/commands`, which otherwise accepts all.
-    /// Use it to keep out internal commands, such as those of timers. A command must pass every
-    /// function that was added.
+    /// Adds one of your routes to the OpenAPI document.
+    pub fn operation(mut self, operation: Operation) -> Self {
+        self.parts.operations.push(operation);
+        self
+    }
+
+    /// Adds scopes that `token add --allow` can grant. Check them with [`Caller::has_scope`].
+    ///
+    /// # Panics
+    /// Unless each has only lower-case letters, digits and the characters `-`, `_`, `.` and `:`.
+    pub fn scopes(mut self, scopes: impl IntoIterator<Item = &'static str>) -> Self {
+        for scope in scopes {
+            let is_plain = |it| matches!(it, 'a'..='z' | '0'..='9' | '-' | '_' | '.' | ':');
+            assert!(
+                !scope.is_empty() && scope.chars().all(is_plain),
+                "the scope `{scope}` must have only lower-case letters, digits and - _ . :"
+            );
+            self.parts.scopes.push(scope);
+        }
+        self
+    }
+
+    /// Adds your own metrics to `/metrics`. Read them with `read_local`, which needs no quorum. If
+    /// `read` fails or takes five seconds, the page has only the host's metrics.
+    pub fn metrics<R: Future<Output = Samples> + Send + 'static>(
+        mut self,
+        read: impl Fn(S::Node) -> R + Send + Sync + 'static,
+    ) -> Self {
+        self.parts.metrics.push(Arc::new(move |node| Box::pin(read(node))));
+        self
+    }
+
+    /// Decides whether a caller may send a command to `/v1/commands` or through a
+    /// [`Call`](crate::Call), which otherwise accept all. Use it also to keep out internal
+    /// commands, such as those of timers. A command must pass every function that was added.
     pub fn authorize(
         mut self,
         allows: impl Fn(&Caller, &CommandOf<S>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let earlier = self.parts.authorize;
-        self.parts.authorize = Arc::new(move |who, what| earlier(who, what) && allows(who, what));
+        self.parts.rights.commands.push(Arc::new(allows));
+        self
+    }
+
+    /// Works like [`authorize`](HostBuilder::authorize), for queries.
+    pub fn authorize_query(
+        mut self,
+        allows: impl Fn(&Caller, &S::Query) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.parts.rights.queries.push(Arc::new(allows));
+        self
+    }
+
+    /// Decides whether a caller's feed has a change. `shows` may first remove from its `command`
+    /// and `reply` what that caller must not see. A change must pass every function that was added.
+    pub fn filter_changes(
+        mut self,
+        shows: impl Fn(&Caller, &mut ChangeOf<S>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.parts.rights.changes.push(Arc::new(shows));
         self
     }
 
@@ -179,63 +202,6 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
 
 fn parsed<F: Args>(all: &ArgMatches) -> F {
     F::from_arg_matches(all).unwrap_or_else(|error| error.exit())
-}
-
-impl<S: Service> Application for Parts<S> {
-    fn backup_content(&self) -> ReadContent {
-        backup_content::<S>
-    }
-
-    fn program(&self) -> Program {
-        Program {
-            name: self.name,
-            noun: "node",
-            authority: "raft-core cluster authority",
-            on_failed_rollback: |path, error| {
-                tracing::warn!(
-                    path = %path.display(),
-                    %error,
-                    "failed to roll a file back after a failed certificate update; check that the \
-                     certificate and key files still match"
-                );
-            },
-        }
-    }
-
-    fn add_flags(&self, serve: clap::Command) -> clap::Command {
-        (self.add_flags)(serve)
-    }
-
-    fn document(&self) -> String {
-        openapi::document(self.name, (self.payloads)(self.unknown_fields)).to_string()
-    }
-
-    fn start<'a>(
-        &'a self,
-        builder: NodeBuilder,
-        flags: &'a ArgMatches,
-    ) -> BoxFuture<'a, Result<(Node, MakeRouter<'a>), StartError>> {
-        let builder = self.configure.iter().fold(builder, |builder, edit| edit(builder, flags));
-        Box::pin(async move {
-            let typed = S::start(builder).await?;
-            let node = typed.node().clone();
-            let make_router = move |gateway: &Arc<Gateway>| {
-                let [private, public] = [&self.routes, &self.public_routes].map(|all| {
-                    all.iter()
-                        .map(|make| make(typed.clone(), flags))
-                        .fold(Router::new(), Router::merge)
-                });
-                let calls = Calls::<S>::new(
-                    &typed,
-                    gateway,
-                    Arc::clone(&self.authorize),
-                    self.unknown_fields,
-                );
-                gateway::router(gateway, calls.routes(), private, public)
-            };
-            Ok((node, Box::new(make_router) as MakeRouter<'a>))
-        })
-    }
 }
 
 impl<S: Service, F> fmt::Debug for HostBuilder<S, F> {

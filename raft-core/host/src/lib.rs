@@ -2,9 +2,10 @@
 //!
 //! # The life of a request
 //!
-//! `gateway/guard.rs` checks the token (`tokens.rs`), gives the request a slot and reads its body.
-//! `gateway/calls.rs` decodes the JSON into the application's type, and proposes or asks it through
-//! the node. A failure becomes a problem document (`gateway/problem.rs`).
+//! `gateway/guard.rs` checks the token (`tokens.rs`) and its limits (`gateway/quotas.rs`), gives
+//! the request a slot and reads its body. Through `gateway/call.rs`, the handler decodes the JSON
+//! into the application's type, and proposes or asks it through the node. A query that waits is
+//! repeated by `gateway/watcher.rs`. A failure becomes a problem document (`gateway/problem.rs`).
 //!
 //! `host.rs` collects what the application adds, `cli.rs` parses the command line, and `server.rs`
 //! starts and stops the parts in order. Administration, backups, certificates and the listener come
@@ -13,20 +14,36 @@
 mod admin;
 mod application;
 mod cli;
+mod dump;
 mod gateway;
 mod host;
+mod inspection;
+mod json_line;
 mod key_limits;
 mod logging;
+mod parts;
+mod replay;
 mod replica;
+mod sample;
 mod server;
 mod service;
 mod settings;
+#[cfg(feature = "testing")]
+pub mod testing;
 mod tokens;
 
+#[doc = include_str!("../TENANTS.md")]
+pub mod tenants {}
+
+pub use gateway::answered::Answered;
+pub use gateway::call::Call;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub use gateway::fuzzing;
+pub use gateway::openapi::operation::Operation;
+pub use gateway::problem::Problem;
 pub use host::{Host, HostBuilder, NoFlags};
+pub use sample::{Sample, Samples};
 #[cfg(feature = "tables")]
 pub use service::OnDisk;
 pub use service::{InMemory, Service};

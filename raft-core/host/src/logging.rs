@@ -1,7 +1,9 @@
 //! The log on standard error, and its filter.
 
-use std::io::{IsTerminal as _, stderr};
+use std::io::{self, IsTerminal as _, stderr};
+use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use raft_core_ops::admin::log_filter::{NOT_OURS, QUIET, complete};
@@ -12,8 +14,15 @@ use tracing_subscriber::{Registry, reload};
 
 use crate::settings::{DEFAULT_LOG, LogFormat, Settings, WrongSettings};
 
+pub(crate) const ACCESS_TARGET: &str = "raft_core_host::access";
+
+/// Shortest time between two lines about refused handshakes, which strangers can cause.
+const HANDSHAKE_PAUSE: Duration = Duration::from_secs(10);
+
 struct Filter {
     text: String,
+    /// Directive that keeps the access log on under any filter.
+    access: String,
     handle: reload::Handle<EnvFilter, Registry>,
 }
 
@@ -21,14 +30,15 @@ struct Filter {
 static FILTER: Mutex<Option<Filter>> = Mutex::new(None);
 
 /// Installs a subscriber, unless the application has installed its own.
-pub(crate) fn start(settings: &Settings) -> Result<(), WrongSettings> {
+pub(crate) fn start(settings: &Settings, has_access_log: bool) -> Result<(), WrongSettings> {
     // The filter would take any other word for a target, and then log nothing.
     let is_wrong = |part: &&str| !part.contains('=') && !is_level(part.trim());
     if let Some(word) = settings.log.split(',').find(is_wrong) {
         let levels = "error, warn, info, debug, trace or TARGET=LEVEL";
         return Err(WrongSettings(format!("--log: expected {levels}, but found `{word}`")));
     }
-    let filter = EnvFilter::try_new(settings.log.replace(' ', ""));
+    let access = if has_access_log { format!(",{ACCESS_TARGET}=info") } else { String::new() };
+    let filter = EnvFilter::try_new(settings.log.replace(' ', "") + &access);
     let filter = filter.map_err(|error| WrongSettings(format!("--log: {error}")))?;
     let (filter, handle) = reload::Layer::new(filter);
     let log = tracing_subscriber::registry().with(filter);
@@ -38,7 +48,7 @@ pub(crate) fn start(settings: &Settings) -> Result<(), WrongSettings> {
         LogFormat::Json => log.with(lines.json()).try_init(),
     };
     if installed.is_ok() {
-        let filter = Filter { text: settings.log.clone(), handle };
+        let filter = Filter { text: settings.log.clone(), access, handle };
         *FILTER.lock().unwrap_or_else(PoisonError::into_inner) = Some(filter);
     }
     Ok(())
@@ -50,10 +60,25 @@ pub(crate) fn set_filter(given: Option<&str>) -> anyhow::Result<String> {
     let filter = filter.as_mut().context(NOT_OURS)?;
     if let Some(given) = given {
         let text = complete(given, DEFAULT_LOG, is_level)?;
-        filter.handle.reload(EnvFilter::try_new(format!("{text},{}", QUIET.join(",")))?)?;
+        let whole = format!("{text},{}{}", QUIET.join(","), filter.access);
+        filter.handle.reload(EnvFilter::try_new(whole)?)?;
         filter.text = text;
     }
     Ok(filter.text.clone())
+}
+
+pub(crate) fn refused_handshake(from: SocketAddr, error: &io::Error) {
+    static LAST: Mutex<Option<Instant>> = Mutex::new(None);
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    if last.is_none_or(|last| last.elapsed() >= HANDSHAKE_PAUSE) {
+        *last = Some(Instant::now());
+        tracing::warn!(
+            %from,
+            %error,
+            "a TLS handshake has failed. The caller must use https with TLS 1.2 or 1.3, trust \
+             ca.pem, and use a name of the certificate. This is logged at most every 10 s"
+        );
+    }
 }
 
 fn is_level(word: &str) -> bool {

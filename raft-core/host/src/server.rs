@@ -14,7 +14,7 @@ use raft_core_ops::admin::departure::wait_until_expendable;
 use raft_core_ops::admin::socket;
 use raft_core_ops::backup::location::wait_for_restore;
 use raft_core_ops::backup::schedule::{self, BackupSchedule, Notice};
-use raft_core_ops::certs::tls::server_config;
+use raft_core_ops::certs::tls::server_config_with_tls12;
 use raft_core_ops::cli::output;
 use raft_core_ops::cli::signals::Signals;
 use raft_core_ops::http::client_threads::ClientThreads;
@@ -26,12 +26,12 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::admin::Admin;
-use crate::application::Application;
+use crate::application::{Application, Started};
 use crate::gateway::state::Gateway;
 use crate::replica::Replica;
 use crate::service::MACHINE_FILES;
 use crate::settings::switches::{
-    KEEP_LOG_BYTES, KEEP_REPLY_BYTES, NEVER_VOTES, NO_FENCE, WAIT_FOR_RESTORE,
+    ACCESS_LOG, KEEP_LOG_BYTES, KEEP_REPLY_BYTES, NEVER_VOTES, NO_FENCE, WAIT_FOR_RESTORE,
 };
 use crate::settings::{Settings, WrongSettings, require};
 use crate::tokens::Tokens;
@@ -66,7 +66,7 @@ pub(crate) async fn serve(
     mut settings: Settings,
     flags: &ArgMatches,
 ) -> anyhow::Result<()> {
-    logging::start(&settings)?;
+    logging::start(&settings, ACCESS_LOG.is_on(flags))?;
     let mut signals = Signals::listen(|| {
         tracing::info!("SIGHUP is not needed: certificates and tokens are reloaded by themselves");
     })?;
@@ -124,7 +124,7 @@ impl<'a> Process<'a> {
         require(has_location, "--wait-for-restore needs --backup-dir")?;
         let has_voter = !(settings.dev && NEVER_VOTES.is_on(flags));
         require(has_voter, "--dev runs a single node, so leave out --never-votes")?;
-        let tokens = Tokens::open(settings.tokens()?);
+        let tokens = Tokens::open(settings.tokens()?, application.scopes());
         let tokens = Arc::new(tokens.map_err(|error| WrongSettings(format!("{error:#}")))?);
         tokio::spawn(Arc::clone(&tokens).follow());
         let address = settings.rest_listen()?;
@@ -149,16 +149,20 @@ impl<'a> Process<'a> {
         let guarded = self.backups.as_ref().filter(|_| WAIT_FOR_RESTORE.is_on(self.flags));
         let builder = wait_for_restore(builder, program, guarded);
         let started = application.start(builder.services(admin.for_nodes()), self.flags);
-        let (node, make_router) = started.await?;
+        let Started { node, inspector, make_router } = started.await?;
         socket::forget_removal(data_dir);
         let replica = Arc::new(Replica::new(node.clone(), program, key_limits::flags(settings)));
-        let gateway = Gateway::new(&replica, &self.tokens, settings, application.document());
+        let document = application.document();
+        let gateway = Gateway::new(&replica, &self.tokens, settings, self.flags, document);
 
         let (threads, connections) = (ClientThreads::start()?, TaskTracker::new());
-        let tls = node.watch_tls().borrow().as_ref().map(server_config).transpose()?;
+        let tls = node.watch_tls().borrow().as_ref().map(server_config_with_tls12).transpose()?;
         let on_client_threads = threads.handle.enter();
         let router = make_router(&gateway);
-        let http = Listener::new(gateway.slots.clone(), connections.clone(), router, tls);
+        let http = Listener::new(gateway.slots.clone(), connections.clone(), router, tls)
+            .with_streams(gateway.streams())
+            .on_refused_handshake(logging::refused_handshake)
+            .dropping_vanished_clients();
         let accepting = tokio::net::TcpListener::from_std(port)?;
         connections.spawn(http.clone().run(accepting, Purpose::Clients));
         drop(on_client_threads);
@@ -168,7 +172,8 @@ impl<'a> Process<'a> {
             "failed to create the admin socket (--data-dir needs free space and must support \
                  sockets)",
         )?;
-        let commands = socket::serve(owner, admin.for_owner_of(&replica), CancellationToken::new());
+        let services = admin.for_owner_of(&replica, inspector);
+        let commands = socket::serve(owner, services, CancellationToken::new());
         tasks.spawn(async {
             if let Err(error) = commands.await {
                 tracing::error!(
@@ -239,7 +244,7 @@ async fn failure_of(node: &Node) -> anyhow::Error {
 async fn renew_certificate(node: Node, http: Listener) {
     let mut in_force = node.watch_tls();
     while in_force.changed().await.is_ok() {
-        match in_force.borrow_and_update().as_ref().map(server_config) {
+        match in_force.borrow_and_update().as_ref().map(server_config_with_tls12) {
             Some(Ok(tls)) => http.replace_certificate(tls),
             Some(Err(error)) => tracing::error!(
                 %error,

@@ -1,12 +1,13 @@
 //! The two kinds of state machines that can be hosted.
 
+use std::io::Write;
 use std::marker::PhantomData;
 use std::ops::Deref;
 
 use futures_util::future::BoxFuture;
 use raft_core::command::schema::Types;
 use raft_core::command::support::types_of;
-use raft_core::command::{Handle, Protocol};
+use raft_core::command::{Handle, Protocol, TypedAppliedCommand};
 use raft_core::error::StartError;
 use raft_core::offline::contents::BackupContents;
 use raft_core::query::Queries;
@@ -17,11 +18,14 @@ use raft_core_redb::{RedbNode, RedbQueries, Store};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::dump;
+
 /// Files that a state machine keeps in the data directory.
 pub(crate) const MACHINE_FILES: [&str; 2] = ["tables.redb", "tables.damaged"];
 
 pub(crate) type CommandOf<S> = <<S as Service>::Protocol as Protocol>::Command;
 pub(crate) type ReplyOf<S> = <<S as Service>::Protocol as Protocol>::Reply;
+pub(crate) type ChangeOf<S> = TypedAppliedCommand<CommandOf<S>, ReplyOf<S>>;
 
 /// A state machine with the way to start it. [`Host`](crate::Host) chooses the implementation.
 pub trait Service: 'static {
@@ -39,6 +43,21 @@ pub trait Service: 'static {
 
     /// Starts a member that answers queries.
     fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Self::Node, StartError>>;
+
+    /// Works like `start`, and sets the cache of the tables if there are any.
+    #[doc(hidden)]
+    fn start_with_cache(
+        builder: NodeBuilder,
+        _bytes: usize,
+    ) -> BoxFuture<'static, Result<Self::Node, StartError>> {
+        Self::start(builder)
+    }
+
+    /// Writes the local state, or one table, as lines of JSON. It runs on a blocking thread.
+    #[doc(hidden)]
+    fn dump(_node: &Self::Node, _table: Option<&str>, _to: &mut dyn Write) -> anyhow::Result<()> {
+        anyhow::bail!("this kind of service cannot print its state")
+    }
 
     /// Returns the types of the stored data, if they are checked.
     #[doc(hidden)]
@@ -69,6 +88,13 @@ impl<M: Queries<Query: Serialize>> Service for InMemory<M> {
         Box::pin(builder.start_with_queries())
     }
 
+    fn dump(node: &TypedNode<M>, table: Option<&str>, to: &mut dyn Write) -> anyhow::Result<()> {
+        anyhow::ensure!(table.is_none(), "this service has no tables; run `dump` without a name");
+        // A copy, so that a slow reader holds up no command.
+        let copy = tokio::runtime::Handle::current().block_on(node.read_local(M::clone))?;
+        dump::state(&copy.value, to)
+    }
+
     fn types() -> Option<Types> {
         M::CHECKS_TYPES.then(types_of::<M>)
     }
@@ -88,6 +114,17 @@ impl<M: RedbQueries<Query: Serialize>> Service for OnDisk<M> {
 
     fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<RedbNode<M>, StartError>> {
         Box::pin(Store::new().with_queries().start(builder))
+    }
+
+    fn start_with_cache(
+        builder: NodeBuilder,
+        bytes: usize,
+    ) -> BoxFuture<'static, Result<RedbNode<M>, StartError>> {
+        Box::pin(Store::new().with_queries().cache_bytes(bytes).start(builder))
+    }
+
+    fn dump(node: &RedbNode<M>, table: Option<&str>, to: &mut dyn Write) -> anyhow::Result<()> {
+        dump::tables(raft_core_redb::inspection::tables(node.reader())?, table, to)
     }
 
     fn types() -> Option<Types> {

@@ -135,7 +135,8 @@ pub(crate) struct Settings {
     #[arg(long, value_name = "NUMBER", default_value_t = 64, help_heading = "Limits")]
     #[arg(value_parser = count)]
     pub(crate) max_feeds: usize,
-    /// Networks in which each address counts as a caller of its own, such as 10.0.0.0/24.
+    /// Networks in which each address counts as a caller of its own, such as 10.0.0.0/24. Write
+    /// ADDRESS/32=unlimited for a proxy, which may then use all slots.
     #[arg(long, value_name = "NETWORK", value_delimiter = ',', help_heading = "Limits")]
     pub(crate) own_network: Vec<OwnNetwork>,
     /// Time that a command or query may take.

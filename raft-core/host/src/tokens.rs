@@ -13,7 +13,7 @@ use raft_core_disk::{Disk as _, RealDisk, replace, text};
 use sha2::{Digest as _, Sha256};
 use tokio::task::spawn_blocking;
 
-/// The scopes, each of which opens one route.
+/// The host's scopes, each of which opens one route.
 pub(crate) const SCOPES: [&str; 4] = ["commands", "queries", "changes", "metrics"];
 
 /// Longest time for which a change of the file goes unnoticed.
@@ -39,10 +39,17 @@ impl Caller {
         &self.0.name
     }
 
-    /// Returns whether the token has a scope: `commands`, `queries`, `changes` or `metrics`.
+    /// Returns whether the token has a scope: `commands`, `queries`, `changes`, `metrics` or one of
+    /// [your own](crate::HostBuilder::scopes).
     #[must_use]
     pub fn has_scope(&self, scope: &str) -> bool {
         self.scopes().split(',').any(|own| own == scope)
+    }
+
+    /// Returns whether this caller has the name and all scopes of another.
+    pub(crate) fn covers(&self, other: &Caller) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+            || (self.name() == other.name() && words(other.scopes()).all(|it| self.has_scope(it)))
     }
 
     pub(crate) fn scopes(&self) -> &str {
@@ -54,37 +61,51 @@ impl Caller {
 pub(crate) enum Tokens {
     /// None is needed, and everybody is this caller.
     Open(Caller),
-    File(PathBuf, RwLock<HashMap<Hash, Caller>>),
+    File {
+        path: PathBuf,
+        scopes: Vec<&'static str>,
+        known: RwLock<HashMap<Hash, Caller>>,
+    },
 }
 
 impl Tokens {
     /// Reads a file, or without one lets everybody in.
-    pub(crate) fn open(file: Option<PathBuf>) -> anyhow::Result<Tokens> {
+    pub(crate) fn open(file: Option<PathBuf>, scopes: &[&'static str]) -> anyhow::Result<Tokens> {
         let Some(file) = file else {
-            let all = Grant { name: String::new(), scopes: SCOPES.join(","), hash: [0; 32] };
+            let all = Grant { name: String::new(), scopes: scopes.join(","), hash: [0; 32] };
             return Ok(Tokens::Open(Caller(all.into())));
         };
-        let known = by_hash(list(&file)?);
-        Ok(Tokens::File(file, known.into()))
+        let known = by_hash(list(&file, scopes)?);
+        Ok(Tokens::File { path: file, scopes: scopes.into(), known: known.into() })
     }
 
     pub(crate) fn find(&self, token: &str) -> Option<Caller> {
         self.with_hash(&Sha256::digest(token).into())
     }
 
-    /// Returns whether the token of an earlier request still has a scope.
-    pub(crate) fn still_allow(&self, caller: &Caller, scope: &str) -> bool {
-        self.with_hash(&caller.0.hash).is_some_and(|now| now.has_scope(scope))
+    /// Returns what the token of an earlier request grants now.
+    pub(crate) fn renew(&self, caller: &Caller) -> Option<Caller> {
+        self.with_hash(&caller.0.hash)
     }
 
-    /// Follows the file for ever. A line that cannot be read, or a missing file, grants nothing.
+    /// Reads the file again, and returns its first error. A line that cannot be read, or a missing
+    /// file, grants nothing.
+    pub(crate) fn reload(&self) -> Option<String> {
+        let Tokens::File { path, scopes, known } = self else { return None };
+        let lines = read(path, scopes);
+        let error = lines.iter().find_map(|it| it.as_ref().err()).map(|it| format!("{it:#}"));
+        let now = by_hash(lines.into_iter().flatten());
+        *known.write().unwrap_or_else(PoisonError::into_inner) = now;
+        error
+    }
+
+    /// Follows the file for ever.
     pub(crate) async fn follow(self: Arc<Self>) {
-        let (Tokens::File(file, known), mut reported) = (&*self, None) else { return };
-        loop {
+        let mut reported = None;
+        while let Tokens::File { .. } = *self {
             tokio::time::sleep(RELOAD_PAUSE).await;
-            let file = file.clone();
-            let Ok(lines) = spawn_blocking(move || read(&file)).await else { return };
-            let error = lines.iter().find_map(|it| it.as_ref().err()).map(|it| format!("{it:#}"));
+            let tokens = Arc::clone(&self);
+            let Ok(error) = spawn_blocking(move || tokens.reload()).await else { return };
             if error.is_some() && error != reported {
                 tracing::error!(
                     error,
@@ -93,22 +114,20 @@ impl Tokens {
                 );
             }
             reported = error;
-            let now = by_hash(lines.into_iter().flatten());
-            *known.write().unwrap_or_else(PoisonError::into_inner) = now;
         }
     }
 
     fn with_hash(&self, hash: &Hash) -> Option<Caller> {
         match self {
             Tokens::Open(everybody) => Some(everybody.clone()),
-            Tokens::File(_, known) => known.read().ok()?.get(hash).cloned(),
+            Tokens::File { known, .. } => known.read().ok()?.get(hash).cloned(),
         }
     }
 }
 
 /// Returns the callers in a file. Fails with the first line that cannot be read.
-pub(crate) fn list(file: &Path) -> anyhow::Result<Vec<Caller>> {
-    read(file).into_iter().collect()
+pub(crate) fn list(file: &Path, scopes: &[&str]) -> anyhow::Result<Vec<Caller>> {
+    read(file, scopes).into_iter().collect()
 }
 
 /// Adds a caller to a file, which is created if it is missing, and returns the new token.
@@ -179,7 +198,7 @@ fn by_hash(callers: impl IntoIterator<Item = Caller>) -> HashMap<Hash, Caller> {
     callers.into_iter().map(|caller| (caller.0.hash, caller)).collect()
 }
 
-fn read(file: &Path) -> Vec<anyhow::Result<Caller>> {
+fn read(file: &Path, scopes: &[&str]) -> Vec<anyhow::Result<Caller>> {
     let failed = || format!("failed to read the tokens in {}", file.display());
     let content = match text::read(file).with_context(failed) {
         Ok(content) => content,
@@ -188,17 +207,17 @@ fn read(file: &Path) -> Vec<anyhow::Result<Caller>> {
     let lines = content.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
     let lines = lines.zip(1..).filter(|(line, _)| !line.is_empty());
     lines
-        .map(|(line, nth)| parse(line).with_context(|| format!("{}, line {nth}", failed())))
+        .map(|(line, nth)| parse(line, scopes).with_context(|| format!("{}, line {nth}", failed())))
         .collect()
 }
 
-fn parse(line: &str) -> anyhow::Result<Caller> {
+fn parse(line: &str, known: &[&str]) -> anyhow::Result<Caller> {
     let words = Vec::from_iter(words(line));
     let [name, scopes @ .., digits] = &words[..] else {
         bail!("invalid line in the token file: expected NAME SCOPES HASH")
     };
-    if let Some(other) = scopes.iter().find(|scope| !SCOPES.contains(scope)) {
-        bail!("unknown token scope `{other}`; use one of {}", SCOPES.join(", "));
+    if let Some(other) = scopes.iter().find(|scope| !known.contains(scope)) {
+        bail!("unknown token scope `{other}`; use one of {}", known.join(", "));
     }
     let hash = raft_core_input::fingerprint(digits)
         .context("the line must end with the token's hash, as `token add` writes it")?;

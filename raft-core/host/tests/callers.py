@@ -5,17 +5,16 @@ and again. Afterwards schemathesis sends requests that it derives from the same 
 """
 
 import itertools
-import json
 import random
 import ssl
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from importlib import import_module
 from typing import Any
+
+from nodes import NODES, leader_of_all, seats, start, wait_for
 
 # These exist only once the client has been generated.
 httpx = import_module("httpx")
@@ -24,39 +23,7 @@ models = import_module("seats_client.models")
 command = import_module("seats_client.api.default.command")
 query = import_module("seats_client.api.default.query")
 
-NODES = (1, 2, 3)
 BUYERS = 4
-
-
-def seats(arguments: str) -> str:
-    return subprocess.run(["seats", *arguments.split()], capture_output=True, text=True).stdout
-
-
-def start(node: int) -> "subprocess.Popen[bytes]":
-    hosts = ",".join(f"127.0.0.1:700{other}" for other in NODES)
-    line = (
-        f"seats serve --name node{node} --data-dir data{node} --bootstrap-expect 3 --tokens tokens "
-        f"--advertise 127.0.0.1 --discovery-host {hosts} "
-        f"--raft-listen 127.0.0.1:700{node} --rest-listen 127.0.0.1:800{node}"
-    )
-    with open(f"node{node}.log", "ab") as log:
-        return subprocess.Popen(line.split(), stderr=log)
-
-
-def wait_for(what: str, value: Callable[[], int]) -> int:
-    deadline = time.monotonic() + 120
-    while not (found := value()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.05)
-    return found
-
-
-def leader_of_all() -> int:
-    """Returns the number of the leader if both others follow it, and otherwise 0."""
-    members = json.loads(seats("status --json --data-dir data1") or "{}").get("members", [])
-    members.sort(key=lambda member: member["role"])
-    is_whole = [member["role"] for member in members] == ["follower", "follower", "leader"]
-    return int(members[-1]["name"][-1]) if is_whole else 0
 
 
 class Shop:

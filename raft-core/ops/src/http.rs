@@ -4,3 +4,4 @@ pub mod client_threads;
 pub mod connection;
 pub mod listener;
 pub mod response_body;
+mod system;

@@ -87,6 +87,7 @@ fn messages(method: &str, good: &RenewRequest) -> Vec<(&'static str, Vec<u8>, u1
             || own.contains(".ClockService/")
             || own.contains(".BackupService/")
             || own.contains(".BackupStreamService/")
+            || own.contains(".InspectionService/")
             || own.contains(".UpgradeService/") =>
         {
             vec![("only at the owner's socket", Vec::new(), UNIMPLEMENTED)]

@@ -9,7 +9,7 @@ use raft_core_ops::cli::output::{line, table};
 use raft_core_ops::commands::certs::{print_recipients, renew, rotate};
 use raft_core_ops::program::Program;
 
-use crate::tokens::{self, SCOPES};
+use crate::tokens;
 
 #[derive(Subcommand)]
 pub(super) enum CertsCommand {
@@ -50,7 +50,6 @@ pub(super) enum TokenCommand {
         name: String,
         /// What the token may do, separated by commas. Every token opens the application's routes.
         #[arg(long, value_name = "SCOPES", value_delimiter = ',')]
-        #[arg(value_parser = SCOPES)]
         allow: Vec<String>,
         /// Give a known caller another token. Once it uses that, run `token revoke --older`.
         #[arg(long)]
@@ -97,7 +96,7 @@ impl CertsCommand {
 }
 
 impl TokenCommand {
-    pub(super) fn run(self) -> anyhow::Result<()> {
+    pub(super) fn run(self, scopes: &[&str]) -> anyhow::Result<()> {
         match self {
             Self::Add { name, allow, another, file } => {
                 line(&tokens::add(&file.tokens, name.trim(), &allow, another)?)
@@ -111,7 +110,7 @@ impl TokenCommand {
                 line(&format!("Revoked {which} of {name}. Copy {file} to all nodes."));
             }
             Self::List(file) => {
-                let all = tokens::list(&file.tokens)?.into_iter();
+                let all = tokens::list(&file.tokens, scopes)?.into_iter();
                 table(&Vec::from_iter(all.map(|it| vec![it.name().into(), it.scopes().into()])));
             }
         }

@@ -4,25 +4,24 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Extension;
 use axum::body::Body;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
 use axum::http::HeaderMap;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use futures_util::stream;
-use raft_core::command::{Handle, Protocol, TypedAppliedCommand, TypedSubscription};
+use raft_core::command::TypedSubscription;
 use raft_core::error::SubscriptionError;
 use raft_core::{Node, Position, ReadLevel};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use tokio::task::coop::consume_budget;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
 
+use crate::gateway::backend::Backend;
+use crate::gateway::events;
+use crate::gateway::exchange::{CHECK_INTERVAL, Exchange};
 use crate::gateway::problem::{Kind, Problem};
-use crate::gateway::state::Gateway;
-use crate::tokens::Caller;
-
-/// Time between two checks of the token and of the node's readiness.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+use crate::gateway::quotas::Pool;
+use crate::json_line;
+use crate::service::{ChangeOf, Service};
 
 /// Time for which a response waits for the first read of the log.
 const FIRST_READ: Duration = Duration::from_millis(100);
@@ -31,65 +30,50 @@ const FIRST_READ: Duration = Duration::from_millis(100);
 const CHECKS_PER_HEARTBEAT: u64 = 10;
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
 pub(super) struct Start {
     after: Option<String>,
 }
 
-#[derive(Serialize)]
-struct Change<C, R> {
-    position: String,
-    time_unix_ms: u64,
-    command: C,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reply: Option<R>,
-}
-
-struct Feed<P> {
-    subscription: TypedSubscription<P>,
-    gateway: Arc<Gateway>,
-    caller: Caller,
+struct Feed<S: Service> {
+    subscription: TypedSubscription<S::Protocol>,
+    backend: Arc<Backend<S>>,
+    exchange: Arc<Exchange>,
     checks: Interval,
     checked: u64,
 }
 
-pub(super) async fn changes<P: Protocol>(
-    State((handle, gateway)): State<(Handle<P>, Arc<Gateway>)>,
-    Extension(caller): Extension<Caller>,
-    start: Result<Query<Start>, QueryRejection>,
-    headers: HeaderMap,
+pub(super) async fn changes<S: Service>(
+    backend: Arc<Backend<S>>,
+    exchange: Arc<Exchange>,
+    start: Start,
+    headers: &HeaderMap,
 ) -> Result<Response, Problem> {
-    let Query(start) = start.map_err(|error| Kind::BadRequest.because(error.body_text()))?;
+    exchange.move_to(Pool::Feeds)?;
+    let gateway = &exchange.gateway;
+    let node = &gateway.replica.node;
     // A client that reconnects repeats its first URL, so the header counts more.
     let resumed = headers.get("last-event-id").map(|it| String::from_utf8_lossy(it.as_bytes()));
     let after = match (resumed.filter(|id| !id.is_empty()), start.after) {
         (Some(id), _) => gateway.reach("Last-Event-ID", &id).await?,
         (None, Some(after)) => gateway.reach("after", &after).await?,
-        (None, None) => {
-            let now = handle.node().wait_for_read(ReadLevel::Linearizable, gateway.timeout).await;
-            now.map_err(|error| Kind::Unavailable.because(error))?
-        }
+        (None, None) => node.wait_for_read(ReadLevel::Linearizable, gateway.timeout).await?,
     };
     gateway.replica.readiness().map_err(|why| Kind::Unavailable.because(why))?;
-    check_start(handle.node(), after).await.map_err(|error| gap(&error))?;
-    let (subscription, mut checks) = (handle.subscribe(Some(after)), interval(CHECK_INTERVAL));
+    check_start(node, after).await.map_err(|error| gap(&error))?;
+    exchange.note_answer(after);
+    let subscription = backend.node.subscribe(Some(after));
+    let mut checks = interval(CHECK_INTERVAL);
     checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let feed = Feed { subscription, gateway, caller, checks, checked: 0 };
+    let feed = Feed { subscription, backend, exchange, checks, checked: 0 };
     let events = stream::unfold(Some(feed), |feed| async {
         let mut feed = feed?;
         let (event, rest) = match feed.next().await {
             Ok(event) => (event, Some(feed)),
-            Err(problem) => (format!("event: end\ndata: {}\n\n", problem.to_json()), None),
+            Err(problem) => (events::end(&problem), None),
         };
         Some((Ok::<_, Infallible>(event), rest))
     });
-    // The last header keeps nginx from holding events back.
-    let headers = [
-        ("content-type", "text/event-stream"),
-        ("cache-control", "no-store"),
-        ("x-accel-buffering", "no"),
-    ];
-    Ok((headers, Body::from_stream(events)).into_response())
+    Ok(events::response(Body::from_stream(events)))
 }
 
 /// Finds a gap before the response begins, because only an error status keeps an `EventSource` from
@@ -108,25 +92,31 @@ async fn check_start(node: &Node, after: Position) -> Result<(), SubscriptionErr
     }
 }
 
-impl<P: Protocol> Feed<P> {
+impl<S: Service> Feed<S> {
     /// Returns the next message, or the reason why the feed ends.
     async fn next(&mut self) -> Result<String, Problem> {
         let stopping =
             || Kind::Unavailable.because("this node is stopping; resume at another node");
-        let Gateway { replica, tokens, .. } = &*self.gateway;
+        let replica = &self.exchange.gateway.replica;
         loop {
-            tokio::select! {
+            let change = tokio::select! {
                 biased;
                 () = replica.stopping.cancelled() => return Err(stopping()),
-                _ = self.checks.tick() => self.checked += 1,
+                _ = self.checks.tick() => None,
                 change = self.subscription.next() => {
-                    return event(change.map_err(|error| gap(&error))?.ok_or_else(stopping)?);
+                    Some(change.map_err(|error| gap(&error))?.ok_or_else(stopping)?)
                 }
+            };
+            self.exchange.check_token()?;
+            if let Some(mut change) = change {
+                if self.backend.shows(&self.exchange.caller, &mut change) {
+                    return event::<S>(&change);
+                }
+                // A long run of hidden changes must not hold the thread.
+                consume_budget().await;
+                continue;
             }
-            if !tokens.still_allow(&self.caller, "changes") {
-                return Err(Kind::Unauthorized
-                    .because("the token was revoked; ask the operator for a new one"));
-            }
+            self.checked += 1;
             replica.readiness().map_err(|why| Kind::Unavailable.because(why))?;
             if self.checked % CHECKS_PER_HEARTBEAT == 1 {
                 // Without data it is no event, but it tells the client where to resume.
@@ -136,17 +126,12 @@ impl<P: Protocol> Feed<P> {
     }
 }
 
-fn event(applied: TypedAppliedCommand<impl Serialize, impl Serialize>) -> Result<String, Problem> {
-    let TypedAppliedCommand { position, time_unix_ms, command, reply, .. } = applied;
-    let change = Change { position: position.to_string(), time_unix_ms, command, reply };
-    // A reply that JSON cannot express must not end all feeds.
-    let data = serde_json::to_string(&change)
-        .or_else(|_| serde_json::to_string(&Change { reply: None, ..change }));
-    let data = data.map_err(|error| {
+fn event<S: Service>(change: &ChangeOf<S>) -> Result<String, Problem> {
+    let position = change.position;
+    let data = json_line::of_change(change).map_err(|error| {
         Kind::Gap.because(format!("failed to write a change as JSON: {error}")).at(position)
     })?;
-    // Raw JSON from a caller can have line breaks, but only between its tokens.
-    Ok(format!("id: {position}\ndata: {}\n\n", data.replace(['\n', '\r'], " ")))
+    Ok(format!("id: {position}\ndata: {data}\n\n"))
 }
 
 fn gap(error: &SubscriptionError) -> Problem {

@@ -6,8 +6,8 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue};
 use serde::de::DeserializeOwned;
 
-use crate::gateway::calls::{UnknownFields, parse};
-use crate::tokens::{Tokens, list, revoke};
+use crate::gateway::body::{UnknownFields, parse};
+use crate::tokens::{SCOPES, Tokens, list, revoke};
 
 /// Reads the body of a command or a query. A refusal blames the caller.
 #[must_use]
@@ -22,14 +22,14 @@ pub fn body<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 /// Reads a token file, and revokes its first caller. Returns `true` if there was one.
 #[must_use]
 pub fn token_file(file: &Path) -> bool {
-    let Ok(tokens) = Tokens::open(Some(file.into())) else { return false };
+    let Ok(tokens) = Tokens::open(Some(file.into()), &SCOPES) else { return false };
     assert!(tokens.find("never issued").is_none(), "a file lets a stranger in");
-    let callers = list(file).unwrap_or_default();
+    let callers = list(file, &SCOPES).unwrap_or_default();
     let Some(first) = callers.first() else { return false };
     assert!(revoke(file, first.name(), false).is_ok(), "a caller cannot be revoked");
     // A name loses a byte order mark when its line becomes the first.
     if !callers.iter().any(|it| it.name().starts_with('\u{feff}')) {
-        let left = list(file).unwrap_or_default();
+        let left = list(file, &SCOPES).unwrap_or_default();
         assert!(left.iter().all(|it| it.name() != first.name()), "a revoked caller remains");
     }
     true

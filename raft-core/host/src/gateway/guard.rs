@@ -1,111 +1,241 @@
-//! What happens before every handler: the token is checked, a slot is taken, and the body is read.
+//! What happens around every handler: the token is checked, a slot is taken, the body is read, and
+//! the outcome is recorded.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Extension;
-use axum::body::{Body, HttpBody as _};
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, HOST, ORIGIN};
-use axum::http::{HeaderMap, Uri};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use futures_util::StreamExt as _;
+use bytes::Bytes;
 use raft_core::error::ReadError;
+use raft_core_net::Admission;
 use raft_core_ops::http::connection::{ActiveRequest, Connection, Purpose};
 use raft_core_ops::http::response_body::track_response;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
+use crate::gateway::body;
+use crate::gateway::events::EventReader;
+use crate::gateway::exchange::{Exchange, handler_time, is_stopping, require_scope, too_many};
 use crate::gateway::problem::{Kind, Problem};
-use crate::gateway::state::{CLASSES, Gateway};
+use crate::gateway::quotas::Pool;
+use crate::gateway::state::Gateway;
+use crate::gateway::traffic::Visit;
 use crate::tokens::Caller;
 
-/// Maximum size of a body, in bytes: that of a log entry.
-const BODY_BYTES: usize = 1 << 20;
-
-/// Time beyond two timeouts of the node after which a handler is given up.
-const HANDLER_MARGIN: Duration = Duration::from_secs(1);
+/// Delay of status 429. A caller that ignores `Retry-After` would otherwise spend the processor on
+/// refusals.
+const REFUSAL_DELAY: Duration = Duration::from_millis(250);
 
 /// Who may call a route.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Access {
     /// Anyone, also under overload. The response is small, and no body is read.
     Probe,
+    /// The same for a token with the scope `metrics`.
+    Metrics,
     Public,
     AnyToken,
     Scope(&'static str),
 }
 
+/// What the guard leaves in a request with a token.
+#[derive(Clone)]
+pub(super) struct Admitted {
+    pub(super) exchange: Arc<Exchange>,
+    /// A nested router shortens the one in the request.
+    pub(super) uri: Uri,
+    pub(super) body: Bytes,
+}
+
+/// A request on its way through the guard. It is recorded when this is dropped, so also if its
+/// caller goes away.
+struct Passage {
+    gateway: Arc<Gateway>,
+    connection: Arc<Connection>,
+    exchange: Option<Arc<Exchange>>,
+    /// The slot of a request without an exchange.
+    slot: Option<Arc<ActiveRequest>>,
+    visit: Visit,
+}
+
 pub(super) async fn guard(
     State((gateway, access)): State<(Arc<Gateway>, Access)>,
     Extension(connection): Extension<Arc<Connection>>,
-    mut request: Request,
+    request: Request,
     next: Next,
 ) -> Response {
-    let (response, slot) = match admit(&gateway, access, &connection, &mut request) {
-        Ok(slot) if access == Access::Probe => (next.run(request).await, slot),
-        Ok(slot) => (handle(&gateway, &slot, request, next).await.into_response(), slot),
-        Err(problem) => (problem.into_response(), ActiveRequest::unlimited(&connection)),
+    let (head, body) = request.into_parts();
+    let visit = Visit {
+        began: Instant::now(),
+        from: connection.from.ip(),
+        method: head.method.clone(),
+        route: head.extensions.get().cloned(),
+        caller: None,
+        status: None,
+        position: None,
+        has_waited: false,
     };
+    let reader = EventReader::of(&head).filter(|_| access != Access::Probe);
+    let mut passage = Passage { gateway, connection, exchange: None, slot: None, visit };
+    let mut response = passage.respond(access, head, body, next).await.into_response();
+    let mut problem = response.extensions_mut().remove::<Problem>();
+    let mut is_feed = false;
+    if let Some(progress) = passage.exchange.as_deref().map(Exchange::progress) {
+        is_feed = progress.pool == Pool::Feeds;
+        if let Some(late) =
+            problem.take_if(|_| progress.commands > progress.commands_without_effect)
+        {
+            response = late.after_a_command().into_response();
+        }
+    }
+    passage.visit.status = Some(response.status());
+    let slot = passage.slot();
     // Strangers' connections must not evict a feed. One that is not read still ends.
-    if access != Access::Scope("changes") {
+    if !is_feed {
         slot.mark_waiting();
     }
-    let class = usize::from(response.status().as_u16() / 100).clamp(1, CLASSES.len());
-    gateway.responses.one(CLASSES[class - 1]);
-    track_response(response, Arc::new(slot))
+    match (problem.as_ref().map(Problem::status), problem.zip(reader)) {
+        (Some(StatusCode::TOO_MANY_REQUESTS), _) => sleep(REFUSAL_DELAY).await,
+        (Some(StatusCode::SERVICE_UNAVAILABLE), Some((problem, reader))) => {
+            response = reader.put_off(&problem);
+        }
+        _ => {}
+    }
+    track_response(response, slot)
 }
 
-fn admit(
-    gateway: &Gateway,
-    access: Access,
-    connection: &Arc<Connection>,
-    request: &mut Request,
-) -> Result<ActiveRequest, Problem> {
-    if gateway.is_dev && !is_from_this_machine(request.headers()) {
-        return Err(Kind::Forbidden.because("with --dev, Host and Origin must name localhost"));
+impl Passage {
+    async fn respond(
+        &mut self,
+        access: Access,
+        mut head: Parts,
+        body: Body,
+        next: Next,
+    ) -> Result<Response, Problem> {
+        let mut body = body.into_data_stream();
+        let read = match self.admit(access, &head) {
+            Ok(()) if matches!(access, Access::Probe | Access::Metrics) => {
+                body::discard(&head, body, self.slot());
+                return Ok(next.run(Request::from_parts(head, Body::empty())).await);
+            }
+            Ok(()) => timeout(self.gateway.timeout, body::read(&mut body)).await.map_err(|_| {
+                Kind::SlowBody.because("the request body did not arrive in time; send it again")
+            })?,
+            Err(problem) => Err(problem),
+        };
+        let body = read.inspect_err(|_| body::discard(&head, body, self.slot()))?;
+        self.slot().mark_processing();
+        if let Some(exchange) = self.exchange.clone() {
+            head.extensions.insert(exchange.caller.clone());
+            head.extensions.insert(Admitted {
+                exchange,
+                uri: head.uri.clone(),
+                body: body.clone(),
+            });
+        }
+        let overdue = async {
+            sleep(handler_time(&self.gateway)).await;
+            if let Some(exchange) = &self.exchange {
+                exchange.outwait().await;
+            }
+        };
+        tokio::select! {
+            biased;
+            response = next.run(Request::from_parts(head, body.into())) => Ok(response),
+            () = overdue => Err(Kind::OutcomeUnknown.because(
+                "the request has timed out, but may still take effect; check before repeating it",
+            )),
+        }
     }
-    let (slots, what) = match access {
-        Access::Probe => return Ok(ActiveRequest::unlimited(connection)),
-        Access::Public => (&gateway.public_requests, "requests"),
-        Access::Scope("changes") => (&gateway.feeds, "feeds"),
-        Access::AnyToken | Access::Scope(_) => (&gateway.slots.requests, "requests"),
-    };
-    if access != Access::Public {
-        let caller = authenticate(gateway, access, request.headers())?;
-        request.extensions_mut().insert(caller);
+
+    fn admit(&mut self, access: Access, head: &Parts) -> Result<(), Problem> {
+        let gateway = &self.gateway;
+        let connection = &self.connection;
+        if gateway.is_dev && !is_from_this_machine(&head.headers) {
+            return Err(Kind::Forbidden.because("with --dev, Host and Origin must name localhost"));
+        }
+        let slot_among = |all: &Admission| {
+            ActiveRequest::admit(all, connection).map(Arc::new).map_err(|_| too_many("requests"))
+        };
+        let scope = match access {
+            Access::Probe => return Ok(()),
+            Access::Public => {
+                self.check_node()?;
+                self.slot = Some(slot_among(&gateway.public_requests)?);
+                return Ok(());
+            }
+            Access::Metrics => Some("metrics"),
+            Access::AnyToken => None,
+            Access::Scope(scope) => Some(scope),
+        };
+        let caller = authenticate(gateway, &head.headers)?;
+        self.visit.caller = Some(caller.clone());
+        scope.map_or(Ok(()), |scope| require_scope(&caller, scope))?;
+        let mut parameters = head.uri.query().unwrap_or_default().split('&');
+        let pool = match access {
+            Access::Metrics => {
+                self.slot = Some(slot_among(&gateway.scrapes)?);
+                return Ok(());
+            }
+            Access::Scope("changes") => Pool::Feeds,
+            Access::Scope("queries") if parameters.any(|it| it.starts_with("wait=")) => Pool::Waits,
+            _ => Pool::Requests,
+        };
+        self.check_node()?;
+        self.exchange = Some(Exchange::admit(gateway, connection, caller, scope, pool)?);
+        Ok(())
     }
-    let too_many = |what| {
-        Kind::Unavailable.because(format!("this node has too many open {what}; retry later"))
-    };
-    if gateway.replica.stopping.is_cancelled() {
-        return Err(Kind::Unavailable.because("this node is stopping; retry at another node"));
+
+    fn check_node(&self) -> Result<(), Problem> {
+        if self.gateway.replica.stopping.is_cancelled() {
+            Err(is_stopping())
+        } else if self.gateway.replica.node.is_fenced() {
+            Err(ReadError::Fenced.into())
+        } else if self.connection.purpose == Purpose::HealthChecks {
+            Err(too_many("connections"))
+        } else {
+            Ok(())
+        }
     }
-    if access != Access::Scope("metrics") && gateway.replica.node.is_fenced() {
-        return Err(Kind::Unavailable.because(ReadError::Fenced));
+
+    /// Returns the present slot. A refusal or a probe gets one here.
+    fn slot(&mut self) -> Arc<ActiveRequest> {
+        if let Some(exchange) = &self.exchange {
+            return Arc::clone(&exchange.progress().slot);
+        }
+        Arc::clone(self.slot.get_or_insert_with(|| {
+            let slot = ActiveRequest::admit(&self.gateway.small_responses, &self.connection);
+            slot.unwrap_or_else(|_| ActiveRequest::unlimited(&self.connection)).into()
+        }))
     }
-    if connection.purpose == Purpose::HealthChecks {
-        return Err(too_many("connections"));
-    }
-    ActiveRequest::admit(slots, connection).map_err(|_| too_many(what))
 }
 
-fn authenticate(gateway: &Gateway, access: Access, headers: &HeaderMap) -> Result<Caller, Problem> {
+impl Drop for Passage {
+    fn drop(&mut self) {
+        if let Some(progress) = self.exchange.as_deref().map(Exchange::progress) {
+            self.visit.position = progress.position;
+            self.visit.has_waited = progress.pool == Pool::Waits;
+        }
+        self.gateway.traffic.record(&self.visit);
+    }
+}
+
+fn authenticate(gateway: &Gateway, headers: &HeaderMap) -> Result<Caller, Problem> {
     let given = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
     let token = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|it| it.1);
-    let caller = gateway.tokens.find(token.unwrap_or_default().trim()).ok_or_else(|| {
+    gateway.tokens.find(token.unwrap_or_default().trim()).ok_or_else(|| {
         Kind::Unauthorized.because(match token {
             Some(_) => "this node does not know the token; check it, or ask the operator for one",
             None => "send a token in the header `Authorization: Bearer TOKEN`",
         })
-    })?;
-    match access {
-        Access::Scope(scope) if !caller.has_scope(scope) => Err(Kind::Forbidden.because(format!(
-            "the token lacks the scope `{scope}`; ask the operator for a token with that scope"
-        ))),
-        _ => Ok(caller),
-    }
+    })
 }
 
 /// Returns `false` for a request that a web page of another site has made the browser send.
@@ -116,41 +246,4 @@ fn is_from_this_machine(headers: &HeaderMap) -> bool {
         host.eq_ignore_ascii_case("localhost")
             || host.parse().is_ok_and(|it: IpAddr| it.is_loopback())
     })
-}
-
-async fn handle(
-    gateway: &Gateway,
-    slot: &ActiveRequest,
-    request: Request,
-    next: Next,
-) -> Result<Response, Problem> {
-    let (head, body) = request.into_parts();
-    let body = timeout(gateway.timeout, read(body)).await;
-    let body = body.map_err(|_| {
-        Kind::SlowBody.because("the request body did not arrive in time; send it again")
-    })??;
-    slot.mark_processing();
-    let handling = next.run(Request::from_parts(head, body.into()));
-    let response = timeout(2 * gateway.timeout + HANDLER_MARGIN, handling).await;
-    response.map_err(|_| {
-        Kind::OutcomeUnknown.because(
-            "the request has timed out, but may still take effect; check before repeating it",
-        )
-    })
-}
-
-async fn read(body: Body) -> Result<Vec<u8>, Problem> {
-    let too_large = || Kind::TooLarge.because("the request body must be at most 1 MiB");
-    if body.size_hint().lower() > BODY_BYTES as u64 {
-        return Err(too_large());
-    }
-    let (mut chunks, mut bytes) = (body.into_data_stream(), Vec::new());
-    while let Some(chunk) = chunks.next().await {
-        let chunk = chunk.map_err(|error| Kind::BadRequest.because(error))?;
-        if bytes.len() + chunk.len() > BODY_BYTES {
-            return Err(too_large());
-        }
-        bytes.extend_from_slice(&chunk);
-    }
-    Ok(bytes)
 }

@@ -1,10 +1,13 @@
 //! Errors as problem documents (RFC 9457).
 
+use std::time::Duration;
+
+use axum::Extension;
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use raft_core::Position;
-use raft_core::error::{CommandError, ProposeError, ReplyError};
+use raft_core::error::{CommandError, ProposeError, ReadError, ReplyError};
 use raft_core::query::QueryError;
 use serde_json::{Value, json};
 
@@ -34,6 +37,7 @@ kinds! {
     NotJson UNSUPPORTED_MEDIA_TYPE "not_json";
     KeyReused UNPROCESSABLE_ENTITY "key_reused";
     Unprocessable UNPROCESSABLE_ENTITY "unprocessable";
+    TooManyRequests TOO_MANY_REQUESTS "too_many_requests";
     UnreadableReply INTERNAL_SERVER_ERROR "unreadable_reply";
     QueryFailed INTERNAL_SERVER_ERROR "query_failed";
     Unavailable SERVICE_UNAVAILABLE "unavailable";
@@ -42,48 +46,138 @@ kinds! {
 
 impl Kind {
     pub(super) fn because(self, detail: impl ToString) -> Problem {
-        let detail = detail.to_string().chars().take(DETAIL_CHARS).collect();
-        Problem { kind: self, detail, position: None }
+        let (status, code) = KINDS[self as usize];
+        let applied = [Kind::ReplyForgotten, Kind::UnreadableReply, Kind::OutcomeUnknown];
+        Problem { may_have_happened: applied.contains(&self), ..Problem::new(status, code, detail) }
     }
 }
 
-pub(super) struct Problem {
-    kind: Kind,
+/// An error of a route, which callers receive as a [problem document](crate#errors).
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{code}: {detail}")]
+pub struct Problem {
+    status: StatusCode,
+    code: &'static str,
     detail: String,
     position: Option<Position>,
+    may_have_happened: bool,
+    retry_after: Duration,
 }
 
 impl Problem {
+    /// Creates a problem with a `code` for programs and a `detail` for people. The host sets
+    /// `may_have_happened` if the request has sent a command through its [`Call`](crate::Call).
+    pub fn new(status: StatusCode, code: &'static str, detail: impl ToString) -> Problem {
+        Problem {
+            status,
+            code,
+            detail: detail.to_string().chars().take(DETAIL_CHARS).collect(),
+            position: None,
+            may_have_happened: false,
+            retry_after: Duration::ZERO,
+        }
+    }
+
+    /// Creates a problem with status 400.
+    pub fn bad_request(detail: impl ToString) -> Problem {
+        Kind::BadRequest.because(detail)
+    }
+
+    /// Creates a problem with status 403.
+    pub fn forbidden(detail: impl ToString) -> Problem {
+        Kind::Forbidden.because(detail)
+    }
+
+    /// Creates a problem with status 404.
+    pub fn not_found(detail: impl ToString) -> Problem {
+        Kind::NotFound.because(detail)
+    }
+
+    /// Returns the HTTP status.
+    #[must_use]
+    pub fn status(&self) -> StatusCode {
+        self.status
+    }
+
+    /// Returns the code, such as `unavailable`.
+    #[must_use]
+    pub fn code(&self) -> &str {
+        self.code
+    }
+
+    /// Returns `false` if the failed step has certainly changed nothing.
+    #[must_use]
+    pub fn may_have_happened(&self) -> bool {
+        self.may_have_happened
+    }
+
     pub(super) fn at(self, position: Position) -> Problem {
         Problem { position: Some(position), ..self }
     }
 
+    pub(super) fn retry_after(self, pause: Duration) -> Problem {
+        Problem { retry_after: pause, ..self }
+    }
+
+    /// Adapts the problem of a later step to a request that has already changed something. Callers
+    /// and proxies repeat a request after 429 or 503, also without a key.
+    pub(super) fn after_a_command(self) -> Problem {
+        match self.invites_retry() {
+            true => Kind::OutcomeUnknown.because(format!(
+                "a part of the request may have been applied before it failed: {}",
+                self.detail
+            )),
+            false => Problem { may_have_happened: true, ..self },
+        }
+    }
+
     pub(super) fn to_json(&self) -> Value {
-        let (status, code) = KINDS[self.kind as usize];
-        let applied = [Kind::ReplyForgotten, Kind::UnreadableReply, Kind::OutcomeUnknown];
         let mut document = json!({
-            "title": status.canonical_reason(),
-            "status": status.as_u16(),
-            "code": code,
+            "title": self.status.canonical_reason().unwrap_or(self.code),
+            "status": self.status.as_u16(),
+            "code": self.code,
             "detail": self.detail,
-            "may_have_happened": applied.contains(&self.kind),
+            "may_have_happened": self.may_have_happened,
         });
         if let Some(position) = self.position {
             document["position"] = position.to_string().into();
         }
         document
     }
+
+    fn invites_retry(&self) -> bool {
+        matches!(self.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE)
+    }
 }
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        let advice = match self.kind {
-            Kind::Unauthorized => Some([(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))]),
-            Kind::Unavailable => Some([(RETRY_AFTER, HeaderValue::from(1))]),
-            _ => None,
+        let advice = if self.status == StatusCode::UNAUTHORIZED {
+            Some([(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))])
+        } else {
+            let seconds = (self.retry_after.as_secs_f64().ceil() as u64).max(1);
+            self.invites_retry().then(|| [(RETRY_AFTER, HeaderValue::from(seconds))])
         };
-        let (kind, body) = ([(CONTENT_TYPE, "application/problem+json")], self.to_json());
-        (KINDS[self.kind as usize].0, advice, kind, format!("{body}\n")).into_response()
+        let kind = [(CONTENT_TYPE, "application/problem+json")];
+        let body = format!("{}\n", self.to_json());
+        // The guard finds the problem again in the extension.
+        (self.status, advice, kind, Extension(self), body).into_response()
+    }
+}
+
+impl From<ReadError> for Problem {
+    fn from(error: ReadError) -> Problem {
+        Kind::Unavailable.because(error)
+    }
+}
+
+#[cfg(feature = "tables")]
+impl From<raft_core_redb::TableReadError> for Problem {
+    fn from(error: raft_core_redb::TableReadError) -> Problem {
+        match error {
+            raft_core_redb::TableReadError::Node(error) => error.into(),
+            _ => Kind::QueryFailed.because(error),
+        }
     }
 }
 
@@ -98,6 +192,9 @@ impl From<CommandError> for Problem {
                 "a command was applied under this key, but its reply was too long to keep; \
                  query the state to learn the result",
             ),
+            CommandError::Propose(ProposeError::KeyReused { position }) => {
+                Kind::KeyReused.because(&error).at(*position)
+            }
             _ if error.may_have_happened() => Kind::OutcomeUnknown.because(error),
             CommandError::Propose(TooLarge { .. }) => Kind::TooLarge.because(error),
             CommandError::Propose(TooDeep { .. }) => Kind::BadRequest.because(error),

@@ -5,19 +5,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use clap::ArgMatches;
 use raft_core::{Position, ReadLevel};
-use raft_core_metrics::{CounterFamily, Page, SecondsGauge};
+use raft_core_metrics::{Page, SecondsGauge};
 use raft_core_net::{Admission, Limits, descriptors};
 use raft_core_ops::backup::request::noted_backup;
 use raft_core_ops::http::listener::Slots;
 
 use crate::gateway::problem::{Kind, Problem};
+use crate::gateway::quotas::{Pool, Quotas};
+use crate::gateway::traffic::Traffic;
+use crate::gateway::watcher::Watcher;
 use crate::replica::Replica;
 use crate::settings::Settings;
+use crate::settings::switches::{ACCESS_LOG, MAX_WAITS};
 use crate::tokens::Tokens;
-
-/// Labels of the responses, by the first digit of their status.
-pub(super) const CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 
 /// Time after which a connection is closed whose caller asks nothing, or reads nothing.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -25,8 +27,14 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Silence of a request's caller after which another request may take its slot, if all are taken.
 const EVICTABLE_AFTER: Duration = Duration::from_secs(1);
 
-/// Number of further connections on which only probes are answered.
+/// Number of further connections on which only probes and `/metrics` are answered.
 const PROBE_CONNECTIONS: usize = 16;
+
+/// Number of requests for `/metrics` at a time.
+const SCRAPES: usize = 64;
+
+/// Number of refusals and answers to probes that may be unsent. Each costs some 4 KB.
+const SMALL_RESPONSES: usize = 16_384;
 
 /// Share of the process's file descriptors that callers may take, in percent.
 const DESCRIPTORS_PERCENT: usize = 50;
@@ -36,10 +44,17 @@ pub(crate) struct Gateway {
     pub(crate) last_backup: SecondsGauge,
     pub(super) replica: Arc<Replica>,
     pub(super) tokens: Arc<Tokens>,
-    pub(super) feeds: Admission,
+    feeds: Admission,
+    waits: Admission,
     /// Slots of requests without a token, so that strangers take none of the others.
     pub(super) public_requests: Admission,
-    pub(super) responses: CounterFamily,
+    /// Slots of `/metrics`, and of refusals and probes. They are never marked as busy, so there is
+    /// always one: the address that has the most gives way.
+    pub(super) scrapes: Admission,
+    pub(super) small_responses: Admission,
+    pub(super) quotas: Quotas,
+    pub(super) watcher: Watcher,
+    pub(super) traffic: Traffic,
     pub(super) timeout: Duration,
     pub(super) is_dev: bool,
     pub(super) document: Bytes,
@@ -51,6 +66,7 @@ impl Gateway {
         replica: &Arc<Replica>,
         tokens: &Arc<Tokens>,
         settings: &Settings,
+        flags: &ArgMatches,
         document: String,
     ) -> Arc<Gateway> {
         let slots = |total, evictable_after| {
@@ -67,6 +83,9 @@ impl Gateway {
                  LimitNOFILE"
             );
         }
+        // With HTTP/1, each waiting query holds a connection, and other requests need some too.
+        let waits = connections.div_ceil(2);
+        let waits = MAX_WAITS.number(flags).map_or(waits, |given| given as usize);
         Arc::new(Gateway {
             slots: Slots {
                 connections: slots(connections, Duration::ZERO),
@@ -80,12 +99,32 @@ impl Gateway {
             tokens: Arc::clone(tokens),
             feeds: slots(settings.max_feeds, Duration::MAX),
             public_requests: slots(settings.max_requests.div_ceil(4), EVICTABLE_AFTER),
-            responses: CounterFamily::new("status", &CLASSES),
+            waits: slots(waits, EVICTABLE_AFTER),
+            scrapes: slots(SCRAPES, Duration::ZERO),
+            small_responses: slots(SMALL_RESPONSES, Duration::ZERO),
+            quotas: Quotas::new(flags),
+            watcher: Watcher::new(replica.node.clone(), settings.request_timeout),
+            traffic: Traffic::new(ACCESS_LOG.is_on(flags)),
             timeout: settings.request_timeout,
             is_dev: settings.dev,
             document: document.into(),
             data_dir: settings.node.data.path(),
         })
+    }
+
+    pub(super) fn pool(&self, pool: Pool) -> &Admission {
+        match pool {
+            Pool::Requests => &self.slots.requests,
+            Pool::Waits => &self.waits,
+            Pool::Feeds => &self.feeds,
+        }
+    }
+
+    /// Returns how many requests one HTTP/2 connection may have: all for which there are slots.
+    /// Some clients fail beyond that number instead of opening another connection.
+    pub(crate) fn streams(&self) -> usize {
+        let pools = [&self.slots.requests, &self.waits, &self.feeds];
+        pools.into_iter().map(|it| it.limits().total).fold(0, usize::saturating_add)
     }
 
     /// Waits until this node has applied a position that a caller has named in `parameter`. One
@@ -118,11 +157,16 @@ impl Gateway {
     /// Returns the metrics of node and host in the text format of Prometheus.
     pub(super) fn metrics(&self) -> String {
         let mut page = Page::new("host_");
-        page.metric("http_responses_total", "", "HTTP responses.", &self.responses);
+        self.traffic.write(&mut page);
+        let help = "Requests beyond a limit of their token.";
+        page.metric("http_token_refusals_total", "", help, &self.quotas.refusals);
         let Slots { connections, requests, .. } = &self.slots;
-        for (name, slots) in
-            [("connections", connections), ("requests", requests), ("feeds", &self.feeds)]
-        {
+        for (name, slots) in [
+            ("connections", connections),
+            ("requests", requests),
+            ("waits", &self.waits),
+            ("feeds", &self.feeds),
+        ] {
             let (counts, help) = (slots.counts(), format!("HTTP {name} that found no slot."));
             page.gauge(&format!("http_{name}"), "", &format!("Open HTTP {name}."), counts.taken);
             page.counter(&format!("http_{name}_refused_total"), "", &help, counts.refused);

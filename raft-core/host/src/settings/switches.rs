@@ -2,7 +2,7 @@
 //! flag of the same name by now, which then keeps its meaning.
 
 use clap::builder::BoolishValueParser;
-use clap::{Arg, ArgMatches, Command};
+use clap::{Arg, ArgMatches, Command, value_parser};
 
 pub(crate) struct Switch {
     long: &'static str,
@@ -44,7 +44,54 @@ pub(crate) const KEEP_REPLY_BYTES: Switch = Switch {
            256MB]",
 };
 
+pub(crate) const TABLE_CACHE_BYTES: Switch = Switch {
+    long: "table-cache-bytes",
+    heading: "Limits",
+    help: "Memory for the pages of the tables, if the service has tables [default: 64MiB]",
+};
+
+pub(crate) const MAX_WAITS: Switch = Switch {
+    long: "max-waits",
+    heading: "Limits",
+    help: "Maximum number of waiting queries. One address may have half of them [default: half of \
+           --max-connections]",
+};
+
+const FOR_EACH_TOKEN: &str = "Limits of each token at this node, which are off by default";
+
+pub(crate) const TOKEN_RATE: Switch = Switch {
+    long: "token-rate",
+    heading: FOR_EACH_TOKEN,
+    help: "Requests a second. As many may come at once",
+};
+
+pub(crate) const TOKEN_REQUESTS: Switch =
+    Switch { long: "token-requests", heading: FOR_EACH_TOKEN, help: "Requests in progress" };
+
+pub(crate) const TOKEN_WAITS: Switch =
+    Switch { long: "token-waits", heading: FOR_EACH_TOKEN, help: "Waiting queries" };
+
+pub(crate) const TOKEN_FEEDS: Switch =
+    Switch { long: "token-feeds", heading: FOR_EACH_TOKEN, help: "Open change feeds" };
+
+pub(crate) const TOKEN_KEYS: Switch = Switch {
+    long: "token-keys",
+    heading: FOR_EACH_TOKEN,
+    help: "New idempotency keys within the shortest life of a key: five minutes, or \
+           --idempotency-ttl",
+};
+
+pub(crate) const ACCESS_LOG: Switch = Switch {
+    long: "access-log",
+    heading: "Logs",
+    help: "Log caller, route, status, position and duration of each request",
+};
+
 impl Switch {
+    pub(crate) fn number(&self, flags: &ArgMatches) -> Option<u32> {
+        flags.try_get_one(&self.id()).ok()?.copied()
+    }
+
     pub(crate) fn size(&self, flags: &ArgMatches) -> Option<u64> {
         flags.try_get_one(&self.id()).ok()?.copied()
     }
@@ -65,13 +112,17 @@ impl Switch {
 
 /// Adds the switches whose names are free.
 pub(crate) fn add(mut command: Command) -> Command {
-    let booleans = [NEVER_VOTES, NO_FENCE, WAIT_FOR_RESTORE].map(|switch| {
+    let booleans = [NEVER_VOTES, NO_FENCE, WAIT_FOR_RESTORE, ACCESS_LOG].map(|switch| {
         let flag = switch.arg().value_name("BOOLEAN").num_args(0..=1).default_missing_value("true");
         flag.value_parser(BoolishValueParser::new()).hide_possible_values(true)
     });
-    let sizes =
-        [KEEP_LOG_BYTES, KEEP_REPLY_BYTES].map(|it| it.arg().value_name("SIZE").value_parser(size));
-    for flag in booleans.into_iter().chain(sizes) {
+    let sizes = [KEEP_LOG_BYTES, KEEP_REPLY_BYTES, TABLE_CACHE_BYTES]
+        .map(|it| it.arg().value_name("SIZE").value_parser(size));
+    let numbers = [MAX_WAITS, TOKEN_RATE, TOKEN_REQUESTS, TOKEN_WAITS, TOKEN_FEEDS, TOKEN_KEYS]
+        .map(|it| {
+            it.arg().value_name("NUMBER").value_parser(value_parser!(u32).range(1..=100_000_000))
+        });
+    for flag in booleans.into_iter().chain(sizes).chain(numbers) {
         if command.get_arguments().all(|taken| taken.get_long() != flag.get_long()) {
             command = command.arg(flag);
         }

@@ -25,7 +25,7 @@ async fn one_address_gets_half_of_the_feeds_and_requests() {
     let (further, probe) = (node.get("/who"), node.get("/readyz"));
 
     node.client = site.client([127, 0, 1, 1]);
-    node.until_metric("host_http_requests 3\n").await;
+    node.until_metric("host_http_requests 2\n").await;
     refused(further, 503, "too many open requests").await;
     ok(probe).await;
     let mut feed = Feed::open(node.get("/v1/changes")).await;

@@ -1,4 +1,4 @@
-//! TLS of the HTTP listener, and of its clients. Only TLS 1.3.
+//! TLS of the HTTP listener, and of its clients. Only the host also accepts TLS 1.2.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem};
-use rustls::version::TLS13;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::version::{TLS12, TLS13};
+use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
 
 /// Error of credentials that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -32,13 +32,25 @@ pub enum TlsError {
 
 /// Returns the configuration of the listener. Clients present a token, not a certificate.
 pub fn server_config(credentials: &Tls) -> Result<ServerConfig, TlsError> {
+    server_config_for(credentials, &[&TLS13])
+}
+
+/// Works like [`server_config`], and also accepts TLS 1.2, which is all that some proxies offer.
+pub fn server_config_with_tls12(credentials: &Tls) -> Result<ServerConfig, TlsError> {
+    server_config_for(credentials, &[&TLS13, &TLS12])
+}
+
+fn server_config_for(
+    credentials: &Tls,
+    versions: &[&'static SupportedProtocolVersion],
+) -> Result<ServerConfig, TlsError> {
     let mut chain = certificates("the server's certificate", &credentials.cert_pem)?;
     // Sent along for clients that know only the authority's fingerprint.
     chain.extend(certificates("the authority's certificate (CA file)", &credentials.ca_pem)?);
     let key = PrivateKeyDer::from_pem_slice(&credentials.key_pem)
         .map_err(|source| TlsError::Pem { what: "the server's key", source })?;
     let mut config = ServerConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&TLS13])?
+        .with_protocol_versions(versions)?
         .with_no_client_auth()
         .with_single_cert(chain, key)?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];

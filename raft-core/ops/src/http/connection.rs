@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use raft_core_net::{Admission, Busy, Full, Slot};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 /// Connection, as seen by its requests.
@@ -101,6 +102,7 @@ impl Connection {
 pub struct ActiveRequest {
     connection: Arc<Connection>,
     slot: Option<Slot>,
+    share: Option<OwnedSemaphorePermit>,
     /// Guards against eviction; `None` while we wait for the caller.
     processing: Mutex<Option<[Option<Busy>; 2]>>,
 }
@@ -119,7 +121,14 @@ impl ActiveRequest {
     }
 
     fn new(connection: &Arc<Connection>, slot: Option<Slot>) -> Self {
-        Self { connection: Arc::clone(connection), slot, processing: Mutex::default() }
+        Self { connection: Arc::clone(connection), slot, share: None, processing: Mutex::default() }
+    }
+
+    /// Holds a place in the caller's own share for as long as the slot.
+    #[must_use]
+    pub fn with_share(mut self, share: Option<OwnedSemaphorePermit>) -> Self {
+        self.share = share;
+        self
     }
 
     /// Marks the request as being processed.

@@ -4,6 +4,7 @@
 //! connections are evicted. A few more slots are reserved for health checks when there is no other,
 //! because a node that does not answer them is restarted.
 
+use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use tokio_util::task::TaskTracker;
 use tower::Service;
 
 use crate::http::connection::{Connection, Purpose};
+use crate::http::system::limit_unacknowledged;
 
 /// Time limit for a TLS handshake: two round trips of 2 s, and a packet that is sent again.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -80,6 +82,8 @@ pub struct Listener {
     closing: CancellationToken,
     /// Cancelled to close all connections immediately.
     abort: CancellationToken,
+    on_refused_handshake: fn(SocketAddr, &io::Error),
+    drops_vanished_clients: bool,
 }
 
 impl Listener {
@@ -98,7 +102,38 @@ impl Listener {
         let (closing, abort) = (CancellationToken::new(), CancellationToken::new());
         let tls = watch::Sender::new(tls.map(|tls| Arc::new(tls).into()));
         let (tls, http) = (Arc::new(tls), Arc::new(http));
-        Self { limits, tracker, router, tls, http, closing, abort }
+        Self {
+            limits,
+            tracker,
+            router,
+            tls,
+            http,
+            closing,
+            abort,
+            on_refused_handshake: |_, _| {},
+            drops_vanished_clients: false,
+        }
+    }
+
+    /// Allows more requests at a time on one HTTP/2 connection. The router must then limit the
+    /// refusals that nobody reads.
+    #[must_use]
+    pub fn with_streams(mut self, streams: usize) -> Self {
+        let streams = u32::try_from(streams).unwrap_or(u32::MAX).max(MAX_STREAMS);
+        Arc::make_mut(&mut self.http).http2().max_concurrent_streams(streams);
+        self
+    }
+
+    /// Reports each TLS handshake that either side refuses.
+    #[must_use]
+    pub fn on_refused_handshake(self, report: fn(SocketAddr, &io::Error)) -> Self {
+        Self { on_refused_handshake: report, ..self }
+    }
+
+    /// Ends a connection whose client has acknowledged nothing for the idle timeout.
+    #[must_use]
+    pub fn dropping_vanished_clients(self) -> Self {
+        Self { drops_vanished_clients: true, ..self }
     }
 
     /// Replaces the certificate for new connections.
@@ -148,6 +183,9 @@ impl Listener {
         let slot = Arc::new(slot);
         // Responses are small, and clients wait for them. The connection also works if this fails.
         let _ = stream.set_nodelay(true);
+        if self.drops_vanished_clients {
+            limit_unacknowledged(&stream, limits.idle_timeout);
+        }
         let connection = Connection::new(from, Arc::clone(&slot), purpose);
         Some((connection, Admitted::new(stream, slot)))
     }
@@ -157,8 +195,13 @@ impl Listener {
         let (tls, began) = (self.tls.borrow().clone(), Instant::now());
         let Some(tls) = tls else { return self.answer(connection, stream, Duration::ZERO).await };
         let handshake = timeout(HANDSHAKE_TIMEOUT, tls.accept(stream));
-        let Some(Ok(Ok(stream))) = self.closing.run_until_cancelled(handshake).await else {
-            return;
+        let stream = match self.closing.run_until_cancelled(handshake).await {
+            Some(Ok(Ok(stream))) => stream,
+            // Other kinds come from the socket, as when a load balancer only tries the port.
+            Some(Ok(Err(error))) if error.kind() == io::ErrorKind::InvalidData => {
+                return (self.on_refused_handshake)(connection.from, &error);
+            }
+            _ => return,
         };
         self.answer(connection, stream, began.elapsed().min(ROUND_TRIP_MAX)).await;
     }

@@ -21,6 +21,7 @@ const NAMED: [Named; 10] = [
             "identity-store/service/src/limits/system.rs",
             "peer-messaging/sdk/src/system.rs",
             "raft-core/disk/src/system",
+            "raft-core/ops/src/http/system.rs",
             "raft-core/sim/src/system.rs",
         ],
         why: "one module of a crate knows the operating system",

@@ -1,0 +1,108 @@
+//! The body of a request: it is read within limits, and decoded from JSON.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{BodyDataStream, HttpBody};
+use axum::http::header::{CONTENT_TYPE, EXPECT};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Version};
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use raft_core_ops::http::connection::ActiveRequest;
+use serde::de::DeserializeOwned;
+use tokio::time::timeout;
+
+use crate::gateway::problem::{Kind, Problem};
+
+/// Maximum size of a body, in bytes: that of a log entry.
+const BODY_BYTES: usize = 1 << 20;
+
+/// Limits for reading the rest of a body that was refused.
+const DISCARDED_BYTES: usize = 64 << 20;
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What happens to a field of a request that its type lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum UnknownFields {
+    Ignored,
+    Denied,
+}
+
+pub(super) async fn read(body: &mut BodyDataStream) -> Result<Bytes, Problem> {
+    let too_large = || Kind::TooLarge.because("the request body must be at most 1 MiB");
+    if HttpBody::size_hint(body).lower() > BODY_BYTES as u64 {
+        return Err(too_large());
+    }
+    let mut bytes = Vec::new();
+    while let Some(chunk) = body.next().await {
+        let chunk = chunk.map_err(|error| Kind::BadRequest.because(error))?;
+        if bytes.len() + chunk.len() > BODY_BYTES {
+            return Err(too_large());
+        }
+        bytes.extend_from_slice(&chunk);
+    }
+    Ok(bytes.into())
+}
+
+/// Reads the rest of a refused body in the background. Many clients of HTTP/1 send all of it before
+/// they look for a response, and would see only a broken connection.
+pub(super) fn discard(head: &Parts, mut body: BodyDataStream, slot: Arc<ActiveRequest>) {
+    if head.version >= Version::HTTP_2 || head.headers.contains_key(EXPECT) || body.is_end_stream()
+    {
+        return;
+    }
+    tokio::spawn(timeout(DISCARD_TIMEOUT, async move {
+        let _slot = slot;
+        let mut bytes = 0;
+        while bytes < DISCARDED_BYTES
+            && let Some(Ok(chunk)) = body.next().await
+        {
+            bytes += chunk.len();
+        }
+    }));
+}
+
+pub(super) fn parse<T: DeserializeOwned>(
+    headers: &HeaderMap,
+    body: &[u8],
+    unknown_fields: UnknownFields,
+) -> Result<T, Problem> {
+    let kind = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.split(';').next());
+    if !kind.is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/json")) {
+        return Err(Kind::NotJson.because("send the header `Content-Type: application/json`"));
+    }
+    if body.starts_with(b"\xff\xfe") || body.starts_with(b"\xfe\xff") {
+        return Err(Kind::BadRequest.because("the body is in UTF-16; send it in UTF-8"));
+    }
+    let mut json = serde_json::Deserializer::from_slice(without_bom(body));
+    let mut unknown = None;
+    let mut note = |path: serde_ignored::Path<'_>| {
+        // The path also has a question mark for each option and newtype.
+        unknown.get_or_insert_with(|| path.to_string().replace("?.", ""));
+    };
+    let value = match unknown_fields {
+        UnknownFields::Ignored => serde_path_to_error::deserialize(&mut json),
+        UnknownFields::Denied => {
+            serde_path_to_error::deserialize(serde_ignored::Deserializer::new(&mut json, &mut note))
+        }
+    };
+    let value = value.map_err(|error| {
+        Kind::BadRequest.because(format!(
+            "invalid request body in `{:.200}`: {}",
+            error.path().to_string(),
+            error.inner()
+        ))
+    })?;
+    if let Some(field) = unknown {
+        return Err(Kind::BadRequest.because(format!(
+            "unknown field `{field:.200}`; check its spelling, or send it once all nodes run a \
+             release that has it"
+        )));
+    }
+    json.end().map(|()| value).map_err(|error| Kind::BadRequest.because(error))
+}
+
+pub(super) fn without_bom(body: &[u8]) -> &[u8] {
+    body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body)
+}
