@@ -2,6 +2,7 @@
 
 use std::str::FromStr;
 use std::sync::{PoisonError, RwLock};
+use std::time::{Duration, Instant};
 use std::{fmt, io};
 
 use base64::Engine as _;
@@ -13,6 +14,12 @@ use tokio::net::TcpStream;
 use crate::access::is_address;
 
 static CURRENT: RwLock<Option<Proxy>> = RwLock::new(None);
+static REFUSAL: RwLock<Option<Refusal>> = RwLock::new(None);
+
+/// First and longest time for which a refused password is not sent again. A proxy may check it
+/// against a company account, which a few failures in a row would lock.
+const FIRST_PAUSE: Duration = Duration::from_mins(5);
+const LONGEST_PAUSE: Duration = Duration::from_mins(80);
 
 /// Variables by which other programs learn of a proxy. They are often left over from another
 /// network, so they are only named when a connection fails.
@@ -36,10 +43,62 @@ pub struct Proxy {
 #[non_exhaustive]
 pub struct NotAProxy;
 
+/// Latest answer of the proxy with status 407.
+#[derive(Clone, Copy)]
+struct Refusal {
+    at: Instant,
+    pause: Duration,
+}
+
+impl Refusal {
+    /// Returns the state after another refusal. Those in a row double the pause.
+    fn after(last: Option<Self>, now: Instant) -> Self {
+        match last {
+            // Several connections were under way together.
+            Some(last) if now < last.at + last.pause => last,
+            Some(last) if now < last.at + 2 * last.pause => {
+                Self { at: now, pause: LONGEST_PAUSE.min(2 * last.pause) }
+            }
+            _ => Self { at: now, pause: FIRST_PAUSE },
+        }
+    }
+}
+
 impl Proxy {
+    /// Reason of a connection that has failed because of the proxy's password.
+    #[doc(hidden)]
+    pub const REFUSED: &str =
+        "the user name or password in --proxy is wrong or missing: the proxy answers with 407";
+
     /// Sets the proxy of this process, or none. Call it before opening any client.
     pub fn choose(proxy: Option<Self>) {
         *CURRENT.write().unwrap_or_else(PoisonError::into_inner) = proxy;
+        *REFUSAL.write().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+
+    /// Fails while no connection may be opened, because the proxy has refused its password.
+    #[doc(hidden)]
+    pub fn check_password() -> io::Result<()> {
+        match *REFUSAL.read().unwrap_or_else(PoisonError::into_inner) {
+            Some(last) if last.at.elapsed() < last.pause => Err(io::Error::other(Self::REFUSED)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns `true` if the text of an HTTP client's error shows a refused password, and records
+    /// that. hyper-util does not export the type of this error.
+    #[doc(hidden)]
+    pub fn notice_refusal(causes: &str) -> bool {
+        let refusing = Self::current().filter(|_| causes.contains("proxy authorization required"));
+        refusing.inspect(Self::record_refusal).is_some() || causes.contains(Self::REFUSED)
+    }
+
+    fn record_refusal(&self) {
+        // Attempts without a password lock no account.
+        if self.authorization.is_some() {
+            let mut last = REFUSAL.write().unwrap_or_else(PoisonError::into_inner);
+            *last = Some(Refusal::after(*last, Instant::now()));
+        }
     }
 
     /// Returns the proxy of this process. There is none until one is chosen.
@@ -65,6 +124,7 @@ impl Proxy {
 
     /// Opens a tunnel to a valid `host:port`, which the proxy resolves. The caller limits the time.
     pub(crate) async fn connect(&self, target: &str) -> io::Result<TcpStream> {
+        Self::check_password()?;
         let mut stream = raft_core_net::dial(&self.address).await?;
         let mut request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n");
         request.extend(self.authorization().map(|it| format!("Proxy-Authorization: {it}\r\n")));
@@ -79,6 +139,10 @@ impl Proxy {
         }
         match String::from_utf8_lossy(&head).split_whitespace().nth(1).map(str::parse::<u16>) {
             Some(Ok(200..300)) => Ok(stream),
+            Some(Ok(407)) => {
+                self.record_refusal();
+                Err(io::Error::other(Self::REFUSED))
+            }
             Some(Ok(status)) => {
                 Err(io::Error::other(format!("the proxy answers with HTTP status {status}")))
             }
@@ -113,5 +177,21 @@ impl fmt::Display for Proxy {
 impl fmt::Debug for Proxy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Proxy({self})")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_refusals_in_a_row_lengthen_the_pause() {
+        let start = Instant::now();
+        let mut last = None;
+        let pauses = [0, 0, 5, 15, 35, 75, 155, 1000].map(|minute| {
+            let refusal = Refusal::after(last, start + Duration::from_mins(minute));
+            last.insert(refusal).pause.as_secs() / 60
+        });
+        assert_eq!(pauses, [5, 5, 10, 20, 40, 80, 80, 5]);
     }
 }

@@ -14,6 +14,19 @@ export class Disconnected extends Error {}
 /** Error of a remote browser that is not paired. */
 class Unpaired extends Disconnected {}
 
+/** Sentences for the answers of a proxy, which a remote page replaces in its language. */
+export const proxyTexts = { large: 'HTTP #', away: 'HTTP #', other: 'HTTP #' };
+const disconnectedText = document.getElementById('disconnected').textContent;
+
+/** Returns the error for an answer that is not the program's. Without a status, none has come. */
+export function foreignAnswer(status) {
+  if (!isRemote || !status) return new Disconnected();
+  const kind = status === 413 ? 'large' : status >= 500 ? 'away' : 'other';
+  const text = proxyTexts[kind].replace('#', status);
+  // Only a request that is too large would be refused every time.
+  return kind === 'large' ? new Error(text) : new Disconnected(text);
+}
+
 let isConnected = false;
 let secrets;
 /** Aborts the stream and the requests of a connection that is given up. */
@@ -32,7 +45,7 @@ async function exchange(path, options) {
   const headers = { ...bearer(secrets?.credential), 'content-type': 'application/json' };
   const response = await fetch(`/api/${path}`, { ...options, headers }).catch(() => null);
   if (!secrets || response?.headers.get('telegraph-proof') !== secrets.proof) {
-    throw new Disconnected();
+    throw foreignAnswer(response?.status);
   }
   if (response.status === 401) throw new Unpaired();
   return response;
@@ -42,7 +55,9 @@ export async function check(response) {
   if (response.ok) return response;
   // The page is about to be locked, or the program cannot answer now. Either passes.
   if (response.status === 423 || response.status === 503) throw new Disconnected();
-  throw Object.assign(new Error(response.statusText), await response.json().catch(() => ({})));
+  const text = await response.text().catch(() => '');
+  const error = new Error(text.trim() || `HTTP ${response.status}`);
+  throw Object.assign(error, text.startsWith('{') && JSON.parse(text));
 }
 
 /** Gets `path`, or posts `body` to it. Throws an error with the program's `message` and `code`. */
@@ -64,7 +79,9 @@ export async function upload(path, details, file, onProgress, signal) {
   signal.onabort = () => request.abort();
   request.send(new Blob([JSON.stringify(details), '\n', file]));
   await new Promise((resolve) => { request.onloadend = resolve; });
-  if (request.getResponseHeader('telegraph-proof') !== secrets.proof) throw new Disconnected();
+  if (request.getResponseHeader('telegraph-proof') !== secrets.proof) {
+    throw foreignAnswer(request.status);
+  }
   return check(new Response(request.responseText, { status: request.status }));
 }
 
@@ -76,7 +93,10 @@ async function redeemToken() {
   return response.ok;
 }
 
-function setConnected(now) {
+function setConnected(now, cause = '') {
+  const text = `${disconnectedText} ${cause}`.trim();
+  // A screen reader announces each change.
+  if ($('#disconnected').textContent !== text) $('#disconnected').textContent = text;
   isConnected = now;
   $('#disconnected').hidden = isConnected;
   document.body.classList.toggle('stale', !isConnected);
@@ -159,7 +179,7 @@ export async function connect(onEvent, reload = () => location.reload()) {
     if (signal.aborted) continue;
     if (error instanceof Unpaired && wasConnected) return reload();
     if (error instanceof Unpaired || !(wasConnected || isRemote)) break;
-    setConnected(false);
+    setConnected(false, error instanceof Disconnected ? error.message : '');
     await new Promise((resolve) => setTimeout(retryNow = resolve, RETRY_MS));
   }
   $('#disconnected').hidden = true;

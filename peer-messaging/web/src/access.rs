@@ -6,14 +6,25 @@ use std::{fmt, io};
 use axum::Json;
 use axum::http::header::{AUTHORIZATION, HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
-    img-src 'self' blob:; media-src blob:; manifest-src 'self'; connect-src 'self'; \
-    worker-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+macro_rules! policy {
+    (workers = $workers:literal) => {
+        concat!(
+            "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; ",
+            "media-src blob:; manifest-src 'self'; connect-src 'self'; worker-src ",
+            $workers,
+            "; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+        )
+    };
+}
+
+const POLICY: &str = policy!(workers = "'none'");
+/// Push notifications need a service worker.
+pub(crate) const REMOTE_POLICY: &str = policy!(workers = "'self'");
 
 pub(crate) const HEADERS: [(&str, &str); 7] = [
     ("content-security-policy", POLICY),
@@ -66,6 +77,11 @@ impl Access {
         }
     }
 
+    pub(crate) fn explain(&self, status: StatusCode) -> Response {
+        let advice = "A tunnel must use the same port at both ends.";
+        explain(status, &format!("http://{}", self.address), advice)
+    }
+
     pub(crate) fn exchange(&self, headers: &HeaderMap) -> Result<Json<Value>, StatusCode> {
         let next = secret().map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
         let use_up = |token: &mut String| bears(headers, token).then(|| *token = next).is_some();
@@ -99,9 +115,30 @@ pub(crate) fn check_origin<B>(
     // Browsers leave out their own origin only where nothing is changed.
     let is_own = match headers.get(ORIGIN) {
         Some(origin) => *origin == format!("{scheme}://{host}"),
-        None => request.method() == Method::GET,
+        None => [Method::GET, Method::HEAD].contains(request.method()),
     };
     if is_own { Ok(()) } else { Err(StatusCode::FORBIDDEN) }
+}
+
+/// Returns a refusal with its cause, as plain text that repeats nothing of the request. `advice` is
+/// for a request that names another host than that of `origin`.
+pub(crate) fn explain(status: StatusCode, origin: &str, advice: &str) -> Response {
+    let cause = match status {
+        StatusCode::MISDIRECTED_REQUEST => {
+            format!("This page is served only at the address {origin}/. Open that one.\n{advice}")
+        }
+        StatusCode::FORBIDDEN => format!(
+            "This request does not come from a page at {origin}. A proxy must pass the header \
+             Origin on unchanged."
+        ),
+        StatusCode::UNAUTHORIZED => "This request has no valid credential. Open a new link. A \
+            proxy must pass the header Authorization on unchanged."
+            .into(),
+        StatusCode::PAYLOAD_TOO_LARGE => "This request is too large for Telegraph.".into(),
+        StatusCode::LOCKED => "This browser is locked. Type the password first.".into(),
+        _ => "Telegraph cannot answer now. If this lasts, check its log and its disk.".into(),
+    };
+    (status, cause + "\n").into_response()
 }
 
 /// Compares hashes, so that the time of the comparison reveals nothing of the secret.

@@ -131,7 +131,8 @@ async fn converse(stream: TcpStream, slot: Slot, router: Router, access: Arc<Acc
         let access = access.clone();
         async move {
             let response = async { task?.await.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR) };
-            Ok::<_, Infallible>(access.protect(response.await.into_response(), is_owner))
+            let response = response.await.map_err(|status| access.explain(status));
+            Ok::<_, Infallible>(access.protect(response.into_response(), is_owner))
         }
     });
     let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);

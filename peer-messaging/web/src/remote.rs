@@ -32,7 +32,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tower::ServiceExt;
 
-use crate::access::{HEADERS, check_origin};
+use crate::access::{HEADERS, REMOTE_POLICY, check_origin, explain};
 pub use crate::remote::url::{InvalidUrl, RemoteUrl};
 use crate::site::{self, Site};
 
@@ -44,7 +44,12 @@ const MAX_HEAD_BYTES: usize = 64 << 10;
 /// Time for which the rest of a refused body is read, so that no reset overtakes the refusal.
 const LINGER: Duration = Duration::from_secs(1);
 
-const REMOTE_HEADERS: [(&str, &str); 4] = [
+const HOST_ADVICE: &str = "If you did, the proxy has changed the header Host, which it must pass \
+    on with its port. To serve another address, change --remote-url.";
+
+/// These replace the common headers of the same names.
+const REMOTE_HEADERS: [(&str, &str); 5] = [
+    ("content-security-policy", REMOTE_POLICY),
     ("strict-transport-security", "max-age=31536000"),
     // Otherwise nginx holds events back, and writes downloads to its disk.
     ("x-accel-buffering", "no"),
@@ -144,9 +149,10 @@ impl Service {
                 let _ = grants.try_send((grant.is_protected.then(|| slot.busy()), grant.until));
                 tokio::spawn(self.router.clone().oneshot(request))
             });
+            let explained = |status| explain(status, &self.url.to_string(), HOST_ADVICE);
             async move {
                 let response = async { task?.await.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR) };
-                let mut response = response.await.into_response();
+                let mut response = response.await.map_err(explained).into_response();
                 for (name, value) in HEADERS.iter().chain(&REMOTE_HEADERS) {
                     response.headers_mut().insert(*name, HeaderValue::from_static(value));
                 }

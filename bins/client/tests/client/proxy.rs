@@ -1,6 +1,7 @@
 //! Clients behind an HTTP proxy.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use telegraph_relay::{Relay, RelayConfig, RelayKey};
 use telegraph_service::relays::Relays;
@@ -10,6 +11,9 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::harness::{Site, anywhere};
 use crate::program::{code, json, person, registered};
+
+/// Number of wrong passwords that the proxy has got.
+static WRONG_PASSWORDS: AtomicUsize = AtomicUsize::new(0);
 
 /// Starts a proxy that wants a password, and that alone knows where these hosts are.
 async fn proxy(hosts: [(&'static str, SocketAddr); 2]) -> SocketAddr {
@@ -22,6 +26,7 @@ async fn proxy(hosts: [(&'static str, SocketAddr); 2]) -> SocketAddr {
         }
         // This is `me:p@ss`.
         if !head.contains("Basic bWU6cEBzcw==") {
+            WRONG_PASSWORDS.fetch_add(head.matches("Basic ").count(), Ordering::SeqCst);
             return near.write_all(b"HTTP/1.1 407 Who is it\r\n\r\n").await.ok();
         }
         let host = hosts.iter().find(|it| head.starts_with(&format!("CONNECT {} ", it.0)))?;
@@ -64,6 +69,10 @@ async fn managers_and_relay_are_reached_through_a_proxy_whose_password_is_never_
     let refused =
         json(&alice.line(&format!("peers --proxy {proxy} --timeout 1")).output().unwrap());
     assert!(refused["message"].as_str().unwrap().contains("through the proxy"), "{refused}");
+    let refused = json(&alice.line(&format!("peers --proxy me:old@{proxy}")).output().unwrap());
+    assert!(refused["message"].as_str().unwrap().contains("password in --proxy"), "{refused}");
+    // On a busy machine, further attempts can begin before the first is answered.
+    assert!((1..=4).contains(&WRONG_PASSWORDS.load(Ordering::SeqCst)));
     assert_eq!(alice.error(&format!("peers --proxy socks5://{proxy}")), "error-proxy");
     for words in [&["config", "print"][..], &["--help"], &["--help", "--language=es"]] {
         let shown = String::from_utf8(alice.does(words).stdout).unwrap();

@@ -258,6 +258,7 @@ impl Attempt {
     fn no_response(&self, error: &reqwest::Error, is_sent: bool) -> AttemptError {
         let address = &self.endpoint.address;
         let reason = match Failure::of(error, &self.endpoint.certificate) {
+            _ if Proxy::notice_refusal(&with_causes(error)) => Proxy::REFUSED.into(),
             Failure::Stranger(reason) => {
                 let address = address.clone();
                 return AttemptError::Retryable(ManagerError::Untrusted { address, reason });
@@ -339,6 +340,8 @@ impl Resolve for AddressResolver {
     fn resolve(&self, _: Name) -> Resolving {
         let address = self.0.clone();
         Box::pin(async move {
+            // Each new connection begins here. Those that are open send no password again.
+            Proxy::check_password()?;
             let found = raft_core_net::resolve(&address).await?;
             Ok(Box::new(found.into_iter()) as Addrs)
         })

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use peer_messaging::reach::Proxy;
 use telegraph_proto::diagnosis::OTHER_AUTHORITY;
 use telegraph_proto::rest::{EndReason, Problem};
 
@@ -143,7 +144,13 @@ impl ManagerError {
     /// Returns `true` if the server at this address is not a manager that this client could use,
     /// and will not become one soon.
     pub(crate) fn is_lasting(&self) -> bool {
-        matches!(self, Self::Untrusted { .. } | Self::Malformed(_))
+        matches!(self, Self::Untrusted { .. } | Self::Malformed(_)) || self.is_proxy_refusal()
+    }
+
+    /// Returns `true` if the proxy wants another password.
+    #[doc(hidden)]
+    pub fn is_proxy_refusal(&self) -> bool {
+        matches!(self, Self::Unavailable(why) if why.starts_with(Proxy::REFUSED))
     }
 }
 
