@@ -9,6 +9,7 @@ mod member;
 mod roster;
 mod serve;
 mod status;
+mod volume;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -138,6 +139,9 @@ enum Command {
     /// Compact a running manager's account database (the view) to free disk space. Managers do this
     /// by themselves when it is worth it.
     Compact(SocketArgs),
+    /// Steps of the deployment scripts, whose image has no other program.
+    #[command(subcommand, hide = true)]
+    Volume(volume::VolumeCommand),
     /// Show the settings in force, or describe all of them.
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -167,6 +171,7 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Common(command) => command.run(&MANAGER).await,
         Command::Account(command) => account::run(command).await,
         Command::Compact(socket) => compact::run(&socket).await,
+        Command::Volume(command) => Box::pin(volume::run(command)).await,
         Command::Config(command) => Ok(config::run(command, &innermost_arguments())?),
         Command::Completions { shell } => {
             let mut script = Vec::new();

@@ -12,7 +12,7 @@
 mod accounts;
 mod audit_log;
 pub(crate) mod cluster_status;
-mod observations;
+pub(crate) mod observations;
 pub(crate) mod service;
 pub(crate) mod socket;
 

@@ -7,3 +7,5 @@ pub mod overview;
 pub mod particulars;
 pub mod query;
 pub mod roster;
+pub mod survivors;
+pub mod volume;

@@ -6,3 +6,4 @@ pub mod request;
 pub mod restore;
 pub mod schedule;
 pub mod stream;
+pub mod transfer;

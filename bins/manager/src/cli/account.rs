@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use chrono::{DateTime, Local};
 use clap::{Args, Subcommand};
+use raft_core_ops::admin::query::ANSWER_TIMEOUT;
 use raft_core_ops::cli::confirmation::{Confirmation, has_terminal};
 use serde_json::{Value, json};
 use telegraph_proto::admin::change_account_request::Action;
@@ -13,7 +14,8 @@ use telegraph_proto::admin::{
 };
 use telegraph_proto::invitation::{Fields, PREFIX};
 use telegraph_proto::text::printable;
-use telegraph_service::operator::query::refusal;
+use telegraph_service::operator::overview::has_open_registration;
+use telegraph_service::operator::query::{describe_cluster, refusal};
 
 use crate::print;
 use crate::settings::args::SocketArgs;
@@ -109,6 +111,13 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
                  invitation code without a link"
             );
             print::result(socket.json, &json!({ "code": code, "link": link }), text);
+            let cluster = describe_cluster(&socket.data_dir()?, ANSWER_TIMEOUT).await;
+            if cluster.is_ok_and(|it| has_open_registration(&it)) {
+                print::warning(
+                    "anybody can register without this invitation. To require one, give all \
+                     managers `--registration invite`",
+                );
+            }
         }
         AccountCommand::RevokeInvitation { code, socket } => {
             let mut manager = socket.connect().await?;

@@ -1,13 +1,19 @@
-//! `member`: the common commands, and `add` for a fixed list of managers.
+//! `member`: the common commands, `add` for a fixed list of managers, and `can-restart`.
 
 use std::process::ExitCode;
 
 use clap::Subcommand;
+use raft_core_ops::admin::departure::obstacle_to_restart;
+use raft_core_ops::admin::query::ANSWER_TIMEOUT;
 use raft_core_ops::commands::member::{self, ChangeArgs};
+use raft_core_ops::commands::readiness_code;
+use serde_json::json;
 use telegraph_proto::admin::NewMember;
 use telegraph_proto::admin::change_request::Change;
 use telegraph_service::operator::particulars::MANAGER;
+use telegraph_service::operator::query::describe_cluster;
 
+use crate::print;
 use crate::settings::args::SocketArgs;
 use crate::settings::members::MemberFlag;
 
@@ -24,6 +30,15 @@ pub(crate) enum MemberCommand {
         #[command(flatten)]
         change: ChangeArgs<SocketArgs>,
     },
+    /// Exit with 0 if the quorum can spare each of these managers in turn, and with 3 if not. A
+    /// cluster of one or two voters passes when all of them are ready.
+    CanRestart {
+        /// Names or ids of the managers.
+        #[arg(value_name = "MEMBER", required = true)]
+        members: Vec<String>,
+        #[command(flatten)]
+        socket: SocketArgs,
+    },
 }
 
 pub(crate) async fn run(command: MemberCommand) -> anyhow::Result<ExitCode> {
@@ -36,6 +51,14 @@ pub(crate) async fn run(command: MemberCommand) -> anyhow::Result<ExitCode> {
                 service_address: member.service_address,
             };
             change.make(&MANAGER, Change::Add(new)).await
+        }
+        MemberCommand::CanRestart { members, socket } => {
+            let cluster = describe_cluster(&socket.data_dir()?, ANSWER_TIMEOUT).await?;
+            let obstacle = obstacle_to_restart(&cluster, &members);
+            let json = json!({ "can_restart": obstacle.is_none(), "obstacle": obstacle });
+            let text = obstacle.as_ref().map_or("yes".into(), |why| format!("no: {why}"));
+            print::result(socket.json, &json, &text);
+            Ok(readiness_code(obstacle.is_none()))
         }
     }
 }

@@ -9,6 +9,7 @@ mod publishing;
 mod relays;
 mod rosters;
 mod starting;
+mod volumes;
 
 use std::io::{BufRead, BufReader};
 use std::net::{Ipv4Addr, TcpListener};

@@ -8,7 +8,11 @@ use telegraph_proto::key_log::MAX_ENTRIES;
 use crate::api::Api;
 use crate::api::roster::RosterHealth;
 use crate::clock::{is_future, rfc3339, unix_ms};
+use crate::config::RegistrationPolicy;
 use crate::config::program::PROGRAM;
+
+/// Name of the observation of a manager at which anybody can register.
+pub(crate) const OPEN_REGISTRATION: &str = "registration";
 
 const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is, or in Swarm \
                      `renew_roster` (docs/operating/roster.md)";
@@ -19,7 +23,15 @@ const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.
 
 pub(super) fn of(api: &Api, roster: &RosterHealth) -> Vec<Check> {
     let common = observations::of(&api.node, PROGRAM).into_iter();
-    common.chain(trust(api, roster)).chain(roster_date(api)).collect()
+    common.chain(trust(api, roster)).chain(roster_date(api)).chain(registration(api)).collect()
+}
+
+fn registration(api: &Api) -> Option<Check> {
+    (api.registration == RegistrationPolicy::Open).then(|| Check {
+        name: OPEN_REGISTRATION.into(),
+        is_met: true,
+        detail: "open to anybody, without an invitation".into(),
+    })
 }
 
 fn trust(api: &Api, roster: &RosterHealth) -> Option<Check> {

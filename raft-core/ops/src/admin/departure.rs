@@ -46,6 +46,26 @@ fn is_expendable(cluster: &ClusterStatus, own: u64) -> bool {
     staying >= majority || is_lost || all_stop || none_is_away
 }
 
+/// Returns the reason why these members cannot be restarted one at a time, if there is one. Only
+/// voters that are ready count, because one that still catches up confirms no write.
+pub fn obstacle_to_restart(cluster: &ClusterStatus, names: &[String]) -> Option<String> {
+    let voters = Vec::from_iter(cluster.members.iter().filter(|member| member.is_voter));
+    let is_ready = |it: &ManagerStatus| !it.stop_requested && it.checks.iter().all(|it| it.is_met);
+    let ready = Vec::from_iter(voters.iter().filter(|it| it.status.as_ref().is_some_and(is_ready)));
+    // An unknown name may be a voter's that is mistyped.
+    let is_needed = |name: &String| {
+        let is_named = |it: &Member| it.name == *name || it.node_id.to_string() == *name;
+        ready.iter().any(|it| is_named(it)) || !cluster.members.iter().any(is_named)
+    };
+    let staying = ready.len().saturating_sub(usize::from(names.iter().any(is_needed)));
+    let majority = voters.len() / 2 + 1;
+    // One or two voters can never spare one, and must be restarted all the same.
+    let is_complete = !voters.is_empty() && ready.len() == voters.len();
+    (staying < majority && !is_complete).then(|| {
+        format!("{staying} of {} voters would be ready, and {majority} are needed", voters.len())
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use telegraph_proto::admin::Check;
@@ -84,6 +104,40 @@ mod tests {
         assert_eq!(expendable(&[Asked, Away, Away]), [0], "the majority is lost already");
         assert_eq!(expendable(&[Asked, Runs]), [0], "nobody is missed who could return");
         assert_eq!(expendable(&[Asked]), [0]);
+    }
+
+    #[test]
+    fn a_restart_needs_a_majority_of_other_voters_that_are_ready() {
+        // Each member is ready, catches up, is away, or is a standby. Its place is its id.
+        for (states, names, is_allowed) in [
+            ("rrr", "012", true),
+            ("rra", "0", false),
+            ("rra", "x", false),
+            ("rrc", "0", false),
+            ("rras", "0", false),
+            ("rras", "23", true),
+            ("rrrra", "01", true),
+            ("rrraa", "23", false),
+            ("raa", "1", false),
+            ("r", "0", true),
+            ("rr", "0", true),
+            ("s", "0", false),
+        ] {
+            let member = |(place, state): (usize, char)| {
+                let checks = vec![Check { is_met: state != 'c', ..Check::default() }];
+                let status = (state != 'a').then(|| ManagerStatus { checks, ..Default::default() });
+                Member {
+                    node_id: place as u64,
+                    is_voter: state != 's',
+                    status,
+                    ..Member::default()
+                }
+            };
+            let members = states.char_indices().map(member).collect();
+            let cluster = ClusterStatus { members, ..ClusterStatus::default() };
+            let names = Vec::from_iter(names.chars().map(String::from));
+            assert_eq!(obstacle_to_restart(&cluster, &names).is_none(), is_allowed, "{states}");
+        }
     }
 
     #[test]

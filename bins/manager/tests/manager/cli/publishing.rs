@@ -8,7 +8,7 @@ use super::fleet::{Fleet, address};
 use super::{output, text};
 
 /// Runs a command, and returns its exit code and all that it prints.
-fn run(line: &str) -> (Option<i32>, String) {
+pub(super) fn run(line: &str) -> (Option<i32>, String) {
     let ended = output(&Vec::from_iter(line.split(' ')));
     (ended.status.code(), text(&ended.stdout) + &text(&ended.stderr))
 }
@@ -31,7 +31,7 @@ fn a_standby_that_never_votes_forms_no_cluster_and_its_backups_are_verified_afte
     says("status", "it never votes");
     start("voter", 227, 226, &format!("--backup-dir={backups}/voter"));
     says("member promote a-public", "is set never to vote");
-    let (_, link) = run(&format!("account invite --link --data-dir {data}"));
+    let link = text(&output(&["account", "invite", "--link", "--data-dir", &data]).stdout);
     says(&format!("account revoke-invitation {}", link.trim()), "is revoked");
 
     let list = || run(&format!("backups {backups}"));

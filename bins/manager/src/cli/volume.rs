@@ -1,0 +1,109 @@
+//! `volume`: the steps that `deploy/data.sh` takes on the hosts of a Swarm.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::{fs, io};
+
+use anyhow::{Context as _, Result};
+use clap::Subcommand;
+use raft_core::Tls;
+use raft_core_ops::backup::transfer;
+use telegraph_service::operator::{survivors, volume};
+use tokio::net::TcpListener;
+
+use crate::print;
+use crate::settings::args::SettingsArgs;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum VolumeCommand {
+    /// Print a line for each directory that has data: its name, state, position and cluster.
+    Describe {
+        /// Data directories.
+        directories: Vec<PathBuf>,
+    },
+    /// Read such lines from the standard input, and print the one with the newest data.
+    Choose {
+        /// Fail if the cluster has a leader.
+        #[arg(long)]
+        for_recovery: bool,
+    },
+    /// Move the data of stopped managers into subfolders.
+    Reset {
+        /// Data directories.
+        directories: Vec<PathBuf>,
+        /// Subfolder that `restore` has filled, and whose files take the place of the old ones.
+        #[arg(long, value_name = "NAME")]
+        restored: Option<String>,
+    },
+    /// Fail unless a backup is intact, has accounts, and is not of a fenced manager.
+    Check {
+        /// The backup.
+        file: PathBuf,
+    },
+    /// Offer a backup to one caller that has the managers' certificate.
+    Send {
+        /// The backup.
+        file: PathBuf,
+        /// Address to listen at.
+        address: SocketAddr,
+        /// Delete the file afterwards.
+        #[arg(long)]
+        remove: bool,
+        #[command(flatten)]
+        settings: Box<SettingsArgs>,
+    },
+    /// Fetch and verify a backup that is offered.
+    Receive {
+        /// File to create.
+        file: PathBuf,
+        /// Host and port of the sender.
+        address: String,
+        #[command(flatten)]
+        settings: Box<SettingsArgs>,
+    },
+}
+
+pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
+    match command {
+        VolumeCommand::Describe { directories } => {
+            for directory in directories {
+                describe(&directory).await;
+            }
+        }
+        VolumeCommand::Choose { for_recovery } => {
+            print::line(survivors::choose(&io::read_to_string(io::stdin())?, for_recovery)?);
+        }
+        VolumeCommand::Reset { directories, restored } => {
+            for directory in directories {
+                volume::reset(&directory, restored.as_deref())
+                    .with_context(|| directory.display().to_string())?;
+            }
+        }
+        VolumeCommand::Check { file } => volume::check_backup(&file)?,
+        VolumeCommand::Send { file, address, remove, settings } => {
+            let tls = credentials(&settings)?;
+            let sent = transfer::send(&file, TcpListener::bind(address).await?, &tls).await;
+            let removed = if remove { fs::remove_file(file) } else { Ok(()) };
+            sent?;
+            removed?;
+        }
+        VolumeCommand::Receive { file, address, settings } => {
+            transfer::receive(&address, file, &credentials(&settings)?).await?;
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn describe(directory: &Path) {
+    let name = directory.file_name().unwrap_or_default().display();
+    match survivors::describe(directory).await {
+        Ok(Some(found)) => print::line(&format!("{name} {found}")),
+        Ok(None) => {}
+        Err(error) => print::line(&format!("{name} {error:#}: it is UNUSABLE")),
+    }
+}
+
+fn credentials(settings: &SettingsArgs) -> Result<Tls> {
+    settings.read()?.configure()?.node.tls.context("--ca, --cert and --key are needed")
+}
