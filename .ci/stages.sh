@@ -287,6 +287,27 @@ stage_drills() {
   cargo test --locked --test drills -- --ignored
 }
 
+# The manual's upgrades, restores and replacements of hosts, on three Docker engines.
+stage_swarm_hosts() {
+  need_compiler
+  need_namespaces
+  command -v dockerd >/dev/null || missing "a Docker engine"
+  need ip iproute2
+  cargo build --locked --bins
+  timeout --kill-after 60 3600 deploy/test-hosts.sh "${CARGO_TARGET_DIR:-target}/debug"
+}
+
+stage_live_alerts() {
+  need_compiler
+  need_namespaces
+  need ip iproute2
+  need curl curl
+  need jq jq
+  unpack prometheus
+  cargo build --locked --bin telegraph-manager
+  deploy/monitoring/test-live.sh "${CARGO_TARGET_DIR:-target}/debug" "$tools/prometheus/usr/bin/prometheus"
+}
+
 stage_rustdoc() {
   need_compiler
   RUSTDOCFLAGS="-D warnings" cargo doc --locked --workspace --no-deps --document-private-items

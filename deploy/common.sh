@@ -18,8 +18,23 @@ people="label=org.telegraph.people=$stack"
 source "$deploy/relay.sh"
 # shellcheck source=deploy/roster.sh
 source "$deploy/roster.sh"
+# shellcheck source=deploy/rollout.sh
+source "$deploy/rollout.sh"
+# shellcheck source=deploy/settings.sh
+source "$deploy/settings.sh"
+# shellcheck source=deploy/swarm.sh
+source "$deploy/swarm.sh"
 
 step() { printf '\e[1m── %s\e[0m\n' "$1"; }
+
+refuse() { echo "$*" >&2; return 1; }
+
+# Asks before a step that cannot be undone.
+confirm() {
+  local answer
+  [[ -t 0 ]] || refuse "$1 Confirm with --yes." || return 2
+  read -r -p "$1 Go on? [y/N] " answer && [[ $answer == [yY]* ]]
+}
 
 # Runs a command, and prints its output only if it fails.
 quietly() {
@@ -38,13 +53,14 @@ wait_until() {
       explain >&2
       return 1
     fi
-    sleep 0.2
+    # Each look costs a busy host time.
+    if ((SECONDS - began < 3)); then sleep 0.2; else sleep 1; fi
   done
 }
 
 # Prints why managers do not run: what Swarm says, and the last words of one that ended.
 explain() {
-  docker stack ps "$stack" --format '{{.Name}}: {{.CurrentState}} {{.Error}}' 2>/dev/null | sort -u | head -n 10
+  docker stack ps "$stack" --format '{{.Name}}: {{.CurrentState}} {{.Error}}' 2>/dev/null | sort -u | sed -n 1,10p
   docker service ls --quiet --filter "$of_stack" | xargs --no-run-if-empty docker service inspect --format '{{.Spec.Name}}: {{with .UpdateStatus}}{{.State}}, {{.Message}}{{end}}'
   manager status 2>&1 || true
   local ended
@@ -55,7 +71,7 @@ explain() {
 # Creates or changes the managers' certificates: `certs init`, `certs renew`.
 certs() {
   mkdir -p "$TELEGRAPH_CERTS"
-  docker run --rm --user "$(id -u):$(id -g)" --volume "$TELEGRAPH_CERTS:/certs" "$image" \
+  docker run --rm --user "$(id -u):$(id -g)" --volume "$TELEGRAPH_CERTS:/certs" "$(current_image)" \
     certs "$@" --dir /certs
 }
 
@@ -64,110 +80,21 @@ certs() {
 # the image elsewhere first.
 current_image() {
   local service running
-  service=$(docker service ls --quiet --filter "$of_stack" | head -n 1) running=$(oldest_container)
-  if [[ -n ${TELEGRAPH_TAG:-} || -z $service ]]; then
+  service=$(voter_services 2>/dev/null | sed -n 1p) || true
+  running=$(containers | tail -n 1)
+  if [[ -n ${TELEGRAPH_TAG:-} || -z $service$running ]]; then
     docker image inspect --format '{{.Id}}' "$image"
   elif [[ -n $running ]]; then
     docker container inspect --format '{{.Image}}' "$running"
   else
-    docker service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Image}}' "$service"
+    running_voters | awk 'NR == 1 { print $3 }' | grep . || image_of "$service"
   fi
-}
-
-# Keeps the variables of the stack files that are set, and sets the others as they were last time. An
-# upgrade would otherwise undo them. An empty one stands for the default.
-recall_settings() {
-  local name
-  mkdir -p "$created/settings"
-  for name in TELEGRAPH_{MAX_ROUND_TRIP,DEAD_AFTER,MEMORY,BACKUPS,BACKUP_EVERY,WAIT_FOR_RESTORE,PUBLIC_PORT,RELAY_ADDRESS,VOTERS,CLIENT_ADDRESSES}; do
-    [[ ! -v $name ]] || echo "${!name}" >"$created/settings/$name"
-    [[ ! -e $created/settings/$name ]] || export "$name=$(<"$created/settings/$name")"
-  done
-}
-
-# Creates the managers of a stack file, or applies changed settings to one manager after the other:
-# `deploy FILE [IMAGE]`. They keep their image unless TELEGRAPH_TAG names another, and their number if
-# the service was scaled, unless `up.sh --managers` has set it. The zones get a new image in turn,
-# and only as long as it starts.
-deploy() {
-  local files service running rest new=${2:-} voters
-  # Only a new stack gets this by default: a further variable would restart an existing one.
-  if [[ ! -e $created/settings/TELEGRAPH_WAIT_FOR_RESTORE ]] && is_empty service "$of_stack"; then
-    (TELEGRAPH_WAIT_FOR_RESTORE=${TELEGRAPH_WAIT_FOR_RESTORE:-true} && recall_settings)
-  fi
-  # This number holds for a service that does not exist, or was scaled to 0.
-  voters=$(recall_settings && echo "${TELEGRAPH_VOTERS:-}")
-  [[ -z $voters ]] || spread "$1" "$voters"
-  if [[ -n $new ]]; then new=$(docker image inspect --format '{{.Id}}' "$new"); else new=$(current_image); fi
-  while read -r service running rest; do
-    service=${service#"${stack}_"} running=${running#*/}
-    [[ $running == 0 && $service != public ]] || export "TELEGRAPH_REPLICAS_${service//-/_}=$running"
-    ((running > 0)) || continue
-    [[ $(docker service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Image}}' "${stack}_$service") == "$new" ]] ||
-      quietly docker service update --detach=false --no-resolve-image --image "$new" "${stack}_$service" || return 1
-  done < <(docker service ls --filter "$of_stack" --format '{{.Name}} {{.Replicas}}')
-  files=$(cat "$TELEGRAPH_CERTS"/{ca.pem,manager.pem,manager.key} | sha256sum)
-  (
-    recall_settings || exit
-    [[ -z ${wanted_managers:-} ]] || spread "$1" "$wanted_managers"
-    local parts=(--compose-file "$1")
-    if [[ -n ${TELEGRAPH_RELAY_ADDRESS:-} ]]; then
-      naming_relay "$1" >"$created/naming-relay.yml"
-      parts+=(--compose-file "$created/naming-relay.yml")
-    fi
-    # In the stack file, even an empty variable would restart the managers of all zones at once.
-    if [[ -n ${TELEGRAPH_CLIENT_ADDRESSES:-} ]]; then
-      for_each_service "$1" "environment: {TELEGRAPH_CLIENT_ADDRESSES: '$TELEGRAPH_CLIENT_ADDRESSES'}" >"$created/addresses.yml"
-      parts+=(--compose-file "$created/addresses.yml")
-    fi
-    if [[ -n ${TELEGRAPH_WAIT_FOR_RESTORE:-} ]]; then
-      for_each_service "$1" "environment: {TELEGRAPH_WAIT_FOR_RESTORE: '$TELEGRAPH_WAIT_FOR_RESTORE'}" >"$created/restore.yml"
-      parts+=(--compose-file "$created/restore.yml")
-    fi
-    # Secrets cannot be changed, so that their names follow their contents.
-    TELEGRAPH_TLS_VERSION=${files:0:12} TELEGRAPH_MANAGER_IMAGE=$new \
-      quietly docker stack deploy --resolve-image never "${parts[@]}" "$stack"
-  )
-}
-
-# Prints an addition to a stack file that gives lines to all its services: `for_each_service FILE LINE...`.
-for_each_service() {
-  local service
-  grep '^version:' "$1" || true
-  echo "services:"
-  sed -n '/^services:/,/^[a-z]/s/^  \([[:alnum:]_-]*\):.*/\1/p' "$1" | while read -r service; do
-    echo "  $service:"
-    printf '    %s\n' "${@:2}"
-  done
-}
-
-# Fails unless a number of managers keeps all that exist: `check_growth FILE NUMBER`.
-check_growth() (
-  spread "$@"
-  docker service ls --filter "$of_stack" --format '{{.Name}} {{.Replicas}}' | while read -r service present _; do
-    service=${service#"${stack}_"}
-    wanted=TELEGRAPH_REPLICAS_${service//-/_}
-    if [[ $service != public ]] && ((${!wanted:-0} < ${present#*/})); then
-      echo "with $1, --managers $2 leaves ${!wanted:-0} of the ${present#*/} tasks of '$service', which risks the quorum." \
-        "Give the whole stack file, and shrink the cluster first (docs/operating/deploy.md)" >&2
-      exit 1
-    fi
-  done
-)
-
-# Divides a number of managers among the zones of a stack file: `spread FILE NUMBER`.
-spread() {
-  local services index
-  mapfile -t services < <(grep -o 'TELEGRAPH_REPLICAS_manager[a-z_]*' "$1")
-  for index in "${!services[@]}"; do
-    export "${services[index]}=$((($2 + ${#services[@]} - 1 - index) / ${#services[@]}))"
-  done
 }
 
 # Starts a manager for people outside on each host. These never get a vote.
 publish() {
   local hosts
-  hosts=$(docker node ls --format '{{.Status}} {{.Availability}}' | grep --count '^Ready Active')
+  hosts=$(active_hosts | wc -l)
   quietly docker service scale --detach "${stack}_public=$hosts"
   wait_until "a manager for people outside on each host" has_public "$hosts"
 }
@@ -195,9 +122,9 @@ oldest_container() {
 # Whether a person has typed the command, and can be asked before a step that cannot be undone.
 is_attended() { [[ $- == *i* && -t 0 && -t 1 && -t 2 ]]; }
 
-# Runs a command of telegraph-manager beside a manager that runs on this host.
+# Runs a command of telegraph-manager beside a manager, if possible on this host.
 manager() {
-  local container terminal=()
+  local container task terminal=()
   container=$(oldest_container)
   if [[ "${1:-} ${2:-}" == 'roster renew' ]]; then
     renew_roster "${@:3}"
@@ -206,8 +133,14 @@ manager() {
   elif [[ -n $container ]]; then
     ! is_attended || terminal=(--interactive --tty)
     docker exec "${terminal[@]}" "$container" /telegraph-manager "$@"
+  elif read -r task < <(running_voters 2>/dev/null); then
+    # A job has no terminal at which the program could ask.
+    if is_attended && [[ $* =~ ^(member\ re|upgrade) && ! $* =~ --yes|--dry-run ]]; then
+      confirm "This cannot be undone." || return
+    fi
+    beside_task "$task" "$@"
   else
-    echo "no manager runs on this host: \`docker stack ps $stack\` shows why, and \`backups\` lists the backups" >&2
+    echo "no manager runs on this host: \`docker stack ps $stack\` shows why, and \`deploy/data.sh list\` lists the backups" >&2
     return 69
   fi
 }
@@ -224,7 +157,8 @@ backups() (
 # keeps ended containers, which hold their volumes.
 delete_data() {
   docker ps --all --quiet --filter "$of_stack" --filter status=exited | xargs --no-run-if-empty docker rm --force >/dev/null
-  docker volume rm "${@/#/${stack}_}" >/dev/null
+  docker volume rm "${@/#/${stack}_}" >/dev/null ||
+    refuse "a volume that is missing here may be on another host, with its data. deploy/data.sh restores on all hosts"
 }
 
 # Runs a command of telegraph-manager with the settings and the volume of a manager that was stopped,
@@ -234,6 +168,10 @@ stopped_manager() {
   local name=$1 file attempt code
   local service=${stack}_${name%-*} volume=${stack}_$name settings=()
   shift
+  check_swarm || return
+  if [[ ${1:-} =~ ^(restore|recover)$ ]] && (($(active_hosts | wc -l) > 1)); then
+    echo "warning: old volumes on other hosts would form a second cluster. deploy/data.sh $1 handles all hosts" >&2
+  fi
   while read -r setting; do
     [[ -z $setting ]] || settings+=(--env "$setting")
   done < <(docker service inspect --format '{{range .Spec.TaskTemplate.ContainerSpec.Env}}{{println .}}{{end}}' "$service")
@@ -269,7 +207,7 @@ telegraph() { docker exec --interactive "$stack-$1" /telegraph "${@:2}"; }
 
 # Registers a person with a random password, and keeps them online in a container.
 bring_online() {
-  local name=$stack-$1 password=$created/$1.password
+  local name=$stack-$1 password=$created/$1.password invitation=()
   docker container inspect "$name" >/dev/null 2>&1 && return
   [[ -e $password ]] || (umask 022 && head -c 15 /dev/urandom | base64 >"$password")
   docker volume create --label "${people#label=}" "$name" >/dev/null
@@ -280,8 +218,10 @@ bring_online() {
     --env TELEGRAPH_DNS=identity-manager --env "TELEGRAPH_SWEEP=$TELEGRAPH_SUBNET"
   )
   # With the volume of a person who exists already, they come online again.
-  docker run --rm "${settings[@]}" "$client_image" whoami >/dev/null 2>&1 ||
-    docker run --rm "${settings[@]}" "$client_image" register "$1" >/dev/null
+  docker run --rm "${settings[@]}" "$client_image" whoami >/dev/null 2>&1 || {
+    [[ $(given_registration 2>/dev/null) != invite ]] || invitation=(--invitation "$(manager account invite)")
+    docker run --rm "${settings[@]}" "$client_image" register "$1" "${invitation[@]}" >/dev/null
+  }
   docker run --detach --name "$name" --restart unless-stopped "${settings[@]}" \
     "$client_image" run >/dev/null
 }
@@ -294,7 +234,13 @@ prepare() {
     docker swarm init --advertise-addr "${TELEGRAPH_ADVERTISE_ADDR:-127.0.0.1}" >/dev/null &&
       touch "$created/swarm"
   fi
-  if ! docker image inspect "$image" "$client_image" >/dev/null 2>&1; then
+  check_swarm || return
+  if has_stack; then
+    # A new CA would shut everybody out, and today's sources may not be the version that a tag means.
+    [[ -e $TELEGRAPH_CERTS/manager.key ]] ||
+      refuse "this host lacks the stack's certificates: put your copy of them into $TELEGRAPH_CERTS" || return
+    current_image >/dev/null || refuse "load that image, or build it: deploy/build-image.sh --tag ${TELEGRAPH_TAG:-}" || return
+  elif ! docker image inspect "$image" >/dev/null 2>&1; then
     step "images"
     "$deploy/build-image.sh" --quick ${TELEGRAPH_TAG:+--tag "$TELEGRAPH_TAG"}
   fi
@@ -310,23 +256,11 @@ strangers() {
     awk '!/com.docker.stack.namespace|org.telegraph.people/ { print $1 }'
 }
 
-# Whether all managers run the image of their service, and none is being replaced.
-is_settled() {
-  local service state images
-  for service in $(docker service ls --quiet --filter "$of_stack"); do
-    [[ $(docker service inspect --format '{{.Spec.Mode.Replicated.Replicas}}' "$service") != 0 ]] || continue
-    state=$(docker service inspect --format '{{with .UpdateStatus}}{{.State}}{{end}}' "$service")
-    [[ -z $state || $state == completed ]] || return 1
-    images=$(docker service ps --no-trunc --filter desired-state=running --format '{{.Image}}' "$service" | sort -u)
-    [[ $images == \
-      $(docker service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Image}}' "$service") ]] || return 1
-  done
-}
-
 # Removes people and managers with their data, and what `prepare` has created. Images stay.
 take_down() {
   remove container "$people" --all
   remove volume "$people"
+  docker service ls --quiet --filter "$of_jobs" 2>/dev/null | xargs --no-run-if-empty docker service rm >/dev/null || true
   wait_until "the relay to go" remove_relay
   wait_until "the managers and their network to go" remove_stack
   remove volume "$of_stack"

@@ -8,9 +8,5 @@ if [[ -n $(strangers) ]]; then
   echo "nothing was removed: first remove these containers, which use the network:" $(strangers) >&2
   exit 1
 fi
-if [[ ${1:-} != --yes ]]; then
-  [[ -t 0 ]] || { echo "this deletes all accounts, messages and backups: confirm with --yes" >&2; exit 2; }
-  read -r -p "This deletes all accounts, messages, backups and certificates of the stack. Go on? [y/N] " answer
-  [[ $answer == [yY]* ]] || exit 1
-fi
+[[ ${1:-} == --yes ]] || confirm "This deletes all accounts, messages, backups and certificates of the stack."
 take_down

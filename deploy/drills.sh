@@ -205,19 +205,16 @@ update() {
   [[ $(docker inspect --format '{{.State.ExitCode}}' $before | sort -u) == 0 ]]
 }
 
-is_updated() {
-  [[ $(docker service inspect --format '{{.UpdateStatus.State}}' "${stack}_manager") == completed ]]
-}
-
 drill_new_certificate() {
   up
+  cp -r "$TELEGRAPH_CERTS" "$created/outdated"
   under_load replace_certificate
+  TELEGRAPH_CERTS=$created/outdated says "is an outdated copy" deploy "$single"
 }
 
 replace_certificate() {
   certs renew >/dev/null
   deploy "$single"
-  wait_until "the update" is_updated
   wait_until "five voters" has_voters 5
 }
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Three Docker hosts on this machine, each with an engine and a network of its own, joined by a switch.
-# Needs root. To be sourced after common.sh, by test-swarm.sh.
+# Needs root. To be sourced after common.sh, by test-swarm.sh and test-hosts.sh.
 
 hosts=(a b c)
 lab=$created/lab
@@ -8,23 +8,36 @@ lab=$created/lab
 # Runs docker at a host.
 at() { docker --host "unix://$lab/$1/docker.sock" "${@:2}"; }
 
-address_of() { case $1 in a) echo 10.97.0.1 ;; b) echo 10.97.0.2 ;; c) echo 10.97.0.3 ;; esac }
+address_of() { case $1 in a) echo 10.97.0.1 ;; b) echo 10.97.0.2 ;; c) echo 10.97.0.3 ;; home) echo 10.97.0.4 ;; esac }
+
+start_switch() {
+  ip netns add telegraph-switch
+  touch "$lab/switch"
+  ip -n telegraph-switch link add switch type bridge
+  ip -n telegraph-switch link set switch up
+}
+
+start_host() {
+  local other
+  # A replacement has the address of a lost host, whose network card the others still remember.
+  for other in "${hosts[@]}" home; do
+    [[ ! -e $lab/$other/pid ]] || ip -n "telegraph-$other" neighbour flush to "$(address_of "$1")"
+  done
+  ip netns add "telegraph-$1"
+  ip -n "telegraph-$1" link add eth0 type veth peer name "plug-$1" netns telegraph-switch
+  ip -n telegraph-switch link set "plug-$1" master switch up
+  ip -n "telegraph-$1" addr add "$(address_of "$1")/24" dev eth0
+  ip -n "telegraph-$1" link set eth0 up
+  ip -n "telegraph-$1" link set lo up
+  start_engine "$1"
+  wait_until "the engine of host $1" at "$1" info
+}
 
 start_hosts() {
   local host
-  ip netns add telegraph-switch
-  ip -n telegraph-switch link add switch type bridge
-  ip -n telegraph-switch link set switch up
-  for host in "${hosts[@]}"; do
-    ip netns add "telegraph-$host"
-    ip -n "telegraph-$host" link add eth0 type veth peer name "plug-$host" netns telegraph-switch
-    ip -n telegraph-switch link set "plug-$host" master switch up
-    ip -n "telegraph-$host" addr add "$(address_of "$host")/24" dev eth0
-    ip -n "telegraph-$host" link set eth0 up
-    ip -n "telegraph-$host" link set lo up
-    start_engine "$host"
-  done
-  for host in "${hosts[@]}"; do wait_until "the engine of host $host" at "$host" info; done
+  mkdir -p "$lab"
+  start_switch
+  for host in "${hosts[@]}"; do start_host "$host"; done
   export DOCKER_HOST=unix://$lab/a/docker.sock
   at a swarm init --advertise-addr "$(address_of a)" --listen-addr "$(address_of a):2377" >/dev/null
   local token
@@ -38,34 +51,42 @@ start_hosts() {
   done
 }
 
-# Starts an engine that sees its own network, its own /run and its own data.
+# Starts an engine that sees its own network, processes, /run and data.
 start_engine() {
   local own=$lab/$1
   mkdir -p "$own"/{data,cgroup}
   # Not the settings of this machine's engine.
   echo '{}' >"$own/daemon.json"
-  nsenter --net="/run/netns/telegraph-$1" unshare --mount --uts --propagation private bash -c "
+  nsenter --net="/run/netns/telegraph-$1" unshare --mount-proc --pid --kill-child --uts --propagation private bash -c "
     hostname host-$1
     mount --rbind /sys/fs/cgroup $own/cgroup
     mount -t sysfs sysfs /sys
     mount --rbind $own/cgroup /sys/fs/cgroup
     mount -t tmpfs tmpfs /run
-    exec dockerd --config-file $own/daemon.json --host unix://$own/docker.sock --data-root $own/data --exec-root /run/docker \
-      --pidfile /run/docker.pid --cgroup-parent /telegraph-$1 --exec-opt native.cgroupdriver=cgroupfs
+    dockerd --config-file $own/daemon.json --host unix://$own/docker.sock --data-root $own/data --exec-root /run/docker \
+      --pidfile /run/docker.pid --cgroup-parent /telegraph-$1 --exec-opt native.cgroupdriver=cgroupfs &
+    wait
   " >"$own/log" 2>&1 &
   echo $! >"$own/pid"
+  disown
 }
+
+# Ends a host without warning, with all its processes and files.
+lose_host() {
+  ip -n telegraph-switch link delete "plug-$1"
+  kill -KILL "$(<"$lab/$1/pid")" || true
+  wait_until "host $1 to end" has_ended "$1"
+  ip netns delete "telegraph-$1"
+  wait_until "its files to go" rm -rf "${lab:?}/$1"
+  find /sys/fs/cgroup/{,*/}"telegraph-$1" -depth -type d -delete 2>/dev/null || true
+}
+
+has_ended() { [[ -z $(ip netns pids "telegraph-$1") ]]; }
 
 stop_hosts() {
   local host
-  for host in "${hosts[@]}"; do
-    [[ ! -e $lab/$host/pid ]] || kill "$(<"$lab/$host/pid")" 2>/dev/null
-  done
-  for host in "${hosts[@]}"; do
-    [[ ! -e $lab/$host/pid ]] || wait "$(<"$lab/$host/pid")" 2>/dev/null
-    ip netns delete "telegraph-$host"
-  done
-  ip netns delete telegraph-switch
+  for host in "${hosts[@]}" home; do [[ ! -e $lab/$host/pid ]] || lose_host "$host"; done
+  [[ ! -e $lab/switch ]] || ip netns delete telegraph-switch
 }
 
 # Pulls the plug of a host, and puts it back.
@@ -164,13 +185,30 @@ hosts_bad_version() {
   local host other=telegraph-manager:other
   printf 'FROM %s\nCMD ["serve", "--of-another-version"]\n' "$image" | quietly docker build --tag "$other" -
   for host in b c; do docker save "$other" | at "$host" load >/dev/null; done
-  if deploy "$deploy/stack-three-zones.yml" "$other"; then echo "it started"; return 1; fi
-  wait_until "four of five to go on" serves_with 4
+  wait_until "all tasks" is_settled
+  for _ in 1 2; do
+    says "does not start" deploy "$deploy/stack-three-zones.yml" "$other"
+    wait_until "four of five to go on" serves_with 4
+  done
   register_at b >/dev/null
   # Without a tag, the version that runs, and not the one that was tried.
   TELEGRAPH_TAG='' deploy "$deploy/stack-three-zones.yml"
   wait_until "five voters" has_voters 5
-  echo "a version that does not start was tried by one manager, and the others went on"
+  echo "a version that does not start was tried twice by one manager, and the others went on"
+}
+
+# The managers beside the command are the first to get a version that starts, but hears no other.
+hosts_deaf_version() {
+  up_in_three_zones
+  local host before other=telegraph-manager:other
+  printf 'FROM %s\nENV TELEGRAPH_RAFT_LISTEN=127.0.0.1:7000\n' "$image" | quietly docker build --tag "$other" -
+  for host in b c; do docker save "$other" | at "$host" load >/dev/null; done
+  before=$(running_in manager-b manager-c)
+  TELEGRAPH_PATIENCE=40 says "cannot spare a voter" deploy "$deploy/stack-three-zones.yml" "$other"
+  TELEGRAPH_PATIENCE=40 deploy "$deploy/stack-three-zones.yml" "$image"
+  wait_until "five voters" has_voters 5
+  [[ $(running_in manager-b manager-c) == "$before" ]]
+  echo "a version that starts but does not join reached one zone, and was rolled back"
 }
 
 serves_with() { manager status | grep "voters    5, $1 answer"; }

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # The variables are shared with test-journey.sh and common.sh.
-# The layouts of test-journey.sh, operated as docs/operating/deploy.md says. Each has four functions:
+# The layouts of test-journey.sh, operated as docs/operating says. Each has four functions:
 #
 #   NAME_up       starts it with a strict roster. It sets `link` to the first invitation, and either
 #                 `network` to the Docker network of its people or `address` to the one that they dial
@@ -18,21 +18,25 @@ newest_in() { awk 'END { print $NF }'; }
 # The server is a container that boots systemd, with a cable to this machine.
 server_up() {
   local before
-  address=10.94.0.2:8000
+  address=10.94.0.2:443
   cp --archive "${TELEGRAPH_DEBIAN:?name a tree of Debian}" "$created/server"
   systemd-nspawn --quiet --boot --register=no --keep-unit --console=passive --directory "$created/server" \
-    --network-veth-extra=tg-journey:eth0 --bind-ro "$deploy:/deploy" --bind-ro "$programs:/programs" &
+    --network-veth-extra=tg-journey:eth0 --bind-ro "$deploy:/deploy" --bind-ro "$programs:/programs" >/dev/null &
   server=$!
   wait_until "the server to boot" in_server systemctl is-active multi-user.target
-  ip address add 10.94.0.1/30 dev tg-journey
+  ip address add 10.94.0.1/29 dev tg-journey
   ip link set tg-journey up
-  in_server sh -ec 'ip address add 10.94.0.2/30 dev eth0; ip link set eth0 up; ip route add default via 10.94.0.1'
-  link=$(set_up_server | link_in)
+  in_server sh -ec 'ip address add 10.94.0.2/29 dev eth0; ip link set eth0 up; ip route add default via 10.94.0.1'
+  # Another program has a port that the manager would like.
+  in_server systemd-run --unit other --socket-property ListenStream=127.0.0.1:9000 true
+  link=$(set_up_server --port 443 | link_in)
   server_manager roster renew --dir /etc/telegraph --ca-key /etc/telegraph/authority/ca.key --strict on
   before=$(server_state)
   set_up_server
   [[ $(server_state) == "$before" ]]
-  [[ $(in_server ss -Hlntu | awk '$5 !~ /^127\./ { sub(/.*:/, "", $5); print $5 }' | sort | xargs) == '7443 8000' ]]
+  [[ $(in_server ss -Hlntu | awk '$5 !~ /^127\./ { sub(/.*:/, "", $5); print $5 }' | sort | xargs) == '443 7443' ]]
+  server_updates_units
+  server_moves_relay
   says "invitation" in_server /programs/telegraph --profile /root/uninvited --manager "$address" \
     --ca /etc/telegraph/ca.pem --password-file /etc/machine-id register uninvited
   wait_until "the first scheduled backup" in_server telegraph-manager backups /var/lib/telegraph-backups
@@ -40,7 +44,26 @@ server_up() {
 
 in_server() { nsenter --all --target "$(pgrep --parent "$server" --exact systemd)" env -i PATH=/usr/local/bin:/usr/bin "$@"; }
 
-set_up_server() { in_server /deploy/setup.sh "${address%:*}" --programs /programs; }
+set_up_server() { in_server /deploy/setup.sh "${address%:*}" --programs /programs "$@"; }
+
+# A later release has other units. The operator has edited that of the relay.
+server_updates_units() {
+  in_server sh -ec 'mkdir /later; cp -r /deploy/setup.sh /deploy/systemd /later; sed -i s/=65536/=4096/ /later/systemd/*.service
+    sed -i 1i#edited /etc/systemd/system/telegraph-relay.service'
+  says "telegraph-relay.service was edited" in_server /later/setup.sh "${address%:*}"
+  in_server grep 'open files *4096 ' "/proc/$(in_server systemctl show --property MainPID --value telegraph-manager)/limits"
+  in_server grep =65536 /etc/systemd/system/telegraph-relay.service
+  in_server sed -i 1d /etc/systemd/system/telegraph-relay.service
+}
+
+# The relay gets port 443 too, at a second address.
+server_moves_relay() {
+  in_server ip address add 10.94.0.3/29 dev eth0
+  in_server sed -i 's/^rest-listen.*/rest-listen = "10.94.0.2:443"/; s/^relays.*/relays = ["10.94.0.3:443"]/' /etc/telegraph/manager.toml
+  in_server sed -i 's/RELAY_LISTEN=.*/RELAY_LISTEN=10.94.0.3:443/' /etc/telegraph/relay.env
+  in_server systemctl stop telegraph-manager telegraph-relay
+  set_up_server
+}
 
 server_state() {
   in_server find /etc/telegraph -type f -exec sha256sum {} + | sort
@@ -50,15 +73,28 @@ server_state() {
 server_manager() { in_server telegraph-manager "$@" --config /etc/telegraph/manager.toml; }
 
 server_restore() {
-  server_manager backup /var/lib/telegraph-backups/now.backup
-  in_server systemctl stop telegraph-manager
-  in_server find /var/lib/telegraph -mindepth 1 -delete
-  in_server chown -R root:root /etc/telegraph
-  says "waits for a restore" set_up_server
-  in_server systemctl stop telegraph-manager
-  in_server find /var/lib/telegraph -mindepth 1 -delete
-  server_manager restore "$(in_server telegraph-manager backups /var/lib/telegraph-backups | newest_in)"
+  server_manager backup /root/now.backup
+  says "has data" set_up_server --restore /root/now.backup
+  in_server /deploy/setup.sh --uninstall
+  [[ -z $(in_server find /etc/systemd /usr/local -name 'telegraph*')$(in_server ss -Hlnt 'sport = 443') ]]
   set_up_server
+  server_manager account show alice
+
+  # The data is lost, and the backups are not.
+  in_server systemctl stop telegraph-manager
+  in_server find /var/lib/telegraph -mindepth 1 -delete
+  says "waits for a restore" set_up_server
+  set_up_server --restore /root/now.backup
+  server_manager account show alice
+
+  # A new machine has only copies of the settings and of one backup.
+  in_server /deploy/setup.sh --uninstall
+  in_server sh -ec 'rm -r /var/lib/telegraph*; /usr/sbin/userdel telegraph; chown -R root:root /etc/telegraph; mv /etc/telegraph /root/copy'
+  says "your copy of /etc/telegraph" set_up_server --restore /root/now.backup
+  in_server mv /root/copy /etc/telegraph
+  set_up_server --restore /root/now.backup
+  wait_until "the first backup" in_server telegraph-manager backups /var/lib/telegraph-backups
+  [[ $(in_server telegraph-manager backups /var/lib/telegraph-backups) != *EMPTY* ]]
 }
 
 server_down() { [[ -z ${server:-} ]] || { kill "$server"; wait "$server"; }; }
@@ -101,9 +137,7 @@ swarm_manager() { manager "$@"; }
 
 swarm_restore() {
   manager backup /backups/now.backup
-  docker service scale --detach "${stack}_public=0"
   stop_and_wipe 1 2 3
-  [[ -n $network ]] || delete_data public-1
   says "no manager runs on this host" manager status
   stopped_manager manager-1 restore "$(backups | newest_in)"
   scale 3
@@ -120,8 +154,13 @@ published_up() {
   host=$(gateway_of docker_gwbridge)
   address=$host:18443
   link=$(deploy/up.sh --no-people --managers 3 --publish 18443 --relay "$host:17443" | link_in)
-  # A later call keeps all of that.
+  says "anybody can register" manager account invite
+  # A mode that was set by hand stays, and so does all else, even without the records of this release.
+  docker service update --detach --no-resolve-image --env-add TELEGRAPH_REGISTRATION=invite "${stack}_public"
+  forget settings
+  rm -r "$created/settings"
   deploy/up.sh --no-people
+  [[ $(manager account invite 2>&1) != *anybody* ]]
   has_voters 3
   says "is set never to vote" manager member promote public-1
   renew_roster --strict on
@@ -130,8 +169,9 @@ published_up() {
 published_manager() { manager "$@"; }
 
 published_restore() {
-  swarm_restore
-  deploy/up.sh --no-people --publish 18443
+  manager backup /backups/now.backup
+  deploy/data.sh restore --yes "$(deploy/data.sh list | newest_in)"
+  wait_until "the published port" has_public 1
 }
 
 published_down() { take_down; }

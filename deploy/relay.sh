@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # The variables are those of common.sh.
-# Part of common.sh: the relay at TELEGRAPH_RELAY_ADDRESS, which is HOST:PORT or empty.
+# Part of common.sh: the relays of TELEGRAPH_RELAY_ADDRESS, which is HOST:PORT,... or empty. With one
+# address, one host runs a relay; with several, every host does.
 
 relay_image=telegraph-relay:${TELEGRAPH_TAG:-latest}
 of_relay=$of_stack-relay
@@ -21,10 +22,51 @@ relay_address() {
   echo "$host:$port"
 }
 
+# Prints a list of up to eight addresses with their ports, or nothing for `off`. Takes the same arguments.
+address_list() {
+  local listed address all=''
+  IFS=, read -ra listed <<<"${1:-,}"
+  [[ $1 != off ]] || return 0
+  ((${#listed[@]} <= 8)) || refuse "$2 takes at most eight addresses" || return
+  for address in "${listed[@]}"; do all+=,$(relay_address "$address" "${@:2}") || return; done
+  echo "${all#,}"
+}
+
 relay_key_version() { sha256sum <"$TELEGRAPH_CERTS/relay.key" | cut -c 1-12; }
 
-# Creates, updates or removes the relay on this host. Like managers, it keeps its image unless
-# TELEGRAPH_TAG names another.
+# Runs a function of swarm.sh or rollout.sh on the relays' service.
+for_relays() { stack=$stack-relay "$1" relay "${@:2}"; }
+
+# Like managers, relays keep their image unless TELEGRAPH_TAG names another.
+current_relay_image() {
+  if [[ -z ${TELEGRAPH_TAG:-} ]] && ! is_empty service "$of_relay"; then
+    for_relays running_in | awk 'NR == 1 { print $3 }' | grep . || for_relays image_of
+  else
+    docker image inspect --format '{{.Id}}' "$relay_image" ||
+      refuse "load or build the image of the relay and name it in TELEGRAPH_TAG, or give --relay off"
+  fi
+}
+
+# Prints the hosts of the relays. A single one moves to this host only if it gets another name, or if
+# its host has left the Swarm.
+relay_hosts() {
+  local host
+  [[ $TELEGRAPH_RELAY_ADDRESS != *,* ]] || { active_hosts; return; }
+  host=$(for_relays template_of '{{index .Placement.Constraints 0}}' 2>/dev/null) || true
+  if [[ $(settings) == *"_RELAY_ADDRESS=${TELEGRAPH_RELAY_ADDRESS%:*}:"* ]] && host_name "${host#node.id == }" >/dev/null 2>&1; then
+    echo "${host#node.id == }"
+  else
+    this_host
+  fi
+}
+
+check_relays() {
+  local id
+  [[ -n ${TELEGRAPH_RELAY_ADDRESS:-} && -z ${is_forced:-} ]] || return 0
+  id=$(current_relay_image) && check_image "$id" "$(relay_hosts | grep -Fx "$(active_hosts)")"
+}
+
+# Creates, updates or removes the relays.
 deploy_relay() (
   recall_settings
   if [[ -z ${TELEGRAPH_RELAY_ADDRESS:-} ]]; then
@@ -32,17 +74,15 @@ deploy_relay() (
     return
   fi
   step "a relay at $TELEGRAPH_RELAY_ADDRESS"
-  if [[ -z ${TELEGRAPH_TAG:-} ]] && ! is_empty service "$of_relay"; then
-    id=$(docker service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Image}}' "$stack-relay_relay")
-  elif ! id=$(docker image inspect --format '{{.Id}}' "$relay_image"); then
-    echo "these images have no relay: run deploy/build-image.sh and upgrade, or give --relay off" >&2
-    return 1
-  fi
+  id=$(current_relay_image) || exit
+  places=$(relay_hosts)
+  [[ $TELEGRAPH_RELAY_ADDRESS != *,* ]] || export TELEGRAPH_RELAY_CHOICE='!=' TELEGRAPH_RELAY_NODE=none
   [[ -e $TELEGRAPH_CERTS/relay.key ]] || quietly certs init --if-missing
-  TELEGRAPH_RELAY_IMAGE=$id TELEGRAPH_RELAY_PORT=${TELEGRAPH_RELAY_ADDRESS##*:} \
-    TELEGRAPH_RELAY_VERSION=$(relay_key_version) TELEGRAPH_RELAY_NODE=$(docker info --format '{{.Swarm.NodeID}}') \
-    quietly docker stack deploy --resolve-image never --compose-file "$deploy/stack-relay.yml" "$stack-relay"
-  wait_until "the relay; see \`docker stack ps --no-trunc $stack-relay\`" relay health
+  for_relays undo_failed_update
+  TELEGRAPH_RELAY_IMAGE=$id TELEGRAPH_RELAY_PORT=${TELEGRAPH_RELAY_ADDRESS##*:} TELEGRAPH_RELAY_VERSION=$(relay_key_version) \
+    TELEGRAPH_RELAY_NODE=${TELEGRAPH_RELAY_NODE:-$places} TELEGRAPH_RELAY_REPLICAS=$(wc -l <<<"$places") \
+    quietly docker stack deploy --resolve-image never --compose-file "$deploy/stack-relay.yml" "$stack-relay" || exit
+  [[ -n ${is_forced:-} ]] || for_relays wait_for_update
 )
 
 # Prints an addition to a stack file, with which all its managers name the relay.

@@ -2,11 +2,14 @@
 # Sets up one server for friends: a manager with registration by invitation and daily backups, and a
 # relay. Run it as root on a machine with systemd. Packages install it as telegraph-setup.
 #
-#   setup.sh HOST [--port PORT] [--relay-port PORT] [--programs DIR]
+#   setup.sh HOST [--port PORT] [--relay-port PORT] [--programs DIR] [--restore FILE]
+#   setup.sh --uninstall
 #
 # HOST is the name or IP address by which people reach this machine. The ports are 8000 and 7443 unless
 # given. --programs installs telegraph-manager and telegraph-relay from DIR.
 # Running it again keeps keys, accounts and settings, and prints another invitation link.
+# --restore starts from a backup, on a machine that has your copy of /etc/telegraph and no accounts.
+# --uninstall removes what this command has installed, and keeps keys, accounts, settings and backups.
 set -euo pipefail
 umask 022
 PATH=$PATH:/usr/local/bin:/usr/sbin
@@ -15,6 +18,13 @@ config=$etc/manager.toml
 authority=(--dir "$etc" --ca-key "$etc/authority/ca.key")
 services=(telegraph-manager telegraph-relay)
 units=$(dirname "$(realpath "$0")")/systemd
+installed=/etc/systemd/system
+data=/var/lib/telegraph
+# The last line of an installed unit, before the checksum of the other lines.
+mark='# The set-up command replaces this file, unless you edit it: '
+# Checksums of the units of 0.1.1, which had no such line.
+released='9d117db532e4aab08d375f1b1284d36215ced3946083e0d7e08105b71533834c
+7ec0ae5fb2b64e83fa18d1f6bc14d84ae9727f5350554e66f768c6a6a38e7efa'
 # The services do not see this shell's settings, so the commands below must not either.
 unset "${!TELEGRAPH_@}"
 
@@ -35,8 +45,8 @@ check_arguments() {
     fail "give the name or address by which people reach this machine, such as chat.example.org, without a port" 2
   fi
   for number in "${port:-8000}" "${relay_port:-7443}"; do
-    if [[ ! $number =~ ^[1-9][0-9]{3,4}$ ]] || ((number < 1024 || number > 65535)); then
-      fail "'$number' is no port from 1024 to 65535" 2
+    if [[ ! $number =~ ^[1-9][0-9]{0,4}$ ]] || ((number > 65535)); then
+      fail "'$number' is no port from 1 to 65535" 2
     fi
   done
 }
@@ -51,14 +61,62 @@ check_earlier_run() {
     fail "this server is set up as $address, with a relay at $relay. To change that, edit the files in $etc" 2
 }
 
+is_taken() { grep -qsE "^ *[0-9]+: [0-9A-F]+:$(printf %04X "$1") [0:]+ 0A " /proc/net/tcp{,6}; }
+
 check_first_run() {
-  local number taken=' '
-  for number in 7000 7444 9000 "${port:=8000}" "${relay_port:=7443}"; do
-    [[ $taken != *" $number "* ]] || fail "Telegraph uses port $number for something else: choose another" 2
-    ! grep -qsE "^ *[0-9]+: [0-9A-F]+:$(printf %04X "$number") [0:]+ 0A " /proc/net/tcp{,6} ||
-      fail "another program listens at port $number"
-    taken+="$number "
+  local number
+  ((${port:=8000} != ${relay_port:=7443})) ||
+    fail "manager and relay can share port $port only with two addresses: see docs/operating/deploy.md" 2
+  for number in "$port" "$relay_port"; do
+    ! is_taken "$number" || fail "another program listens at port $number"
   done
+}
+
+# Prints the first port from this one on that can be used on loopback.
+free_port() {
+  local number=$1
+  while is_taken "$number" || ((number == port || number == relay_port)); do number=$((number + 1)); done
+  echo "$number"
+}
+
+checksum() { sha256sum | cut -d ' ' -f 1; }
+
+is_unedited() {
+  [[ -f $1 ]] && [[ $(tail -n 1 "$1") == "$mark$(head -n -1 "$1" | checksum)" || $released == *"$(checksum <"$1")"* ]]
+}
+
+# Writes a file of a service, and has the service restarted if that is a change: `update SERVICE FILE TEXT`.
+update() {
+  [[ $(cat "$2" 2>/dev/null) != "$3" ]] || return 0
+  touch "/run/$1.outdated"
+  mkdir -p "${2%/*}"
+  create "$2" <<<"$3"
+}
+
+install_unit() {
+  local unit=$installed/$1.service new=$units/$1.service
+  if [[ ! -e $unit ]]; then
+    # A package or an archive has brought one.
+    ! systemctl cat "$1" >/dev/null 2>&1 || return 0
+  elif ! is_unedited "$unit"; then
+    echo "$unit was edited, and is not updated. 'systemctl edit $1' keeps changes in a file of their own." >&2
+    return
+  elif [[ -e /lib/systemd/system/$1.service || -e /usr/local/lib/systemd/system/$1.service ]]; then
+    # This one would hide theirs.
+    touch "/run/$1.outdated"
+    systemctl disable --quiet "$1"
+    rm "$unit"
+    return
+  fi
+  [[ -f $new || -e $unit ]] || fail "$new is missing"
+  [[ ! -f $new ]] || update "$1" "$unit" "$(<"$new")"$'\n'"$mark$(checksum <"$new")"
+}
+
+# Lets a service listen at a port below 1024, if it has one: `allow_port SERVICE PORT`.
+allow_port() {
+  (($2 >= 1024)) || update "$1" "$installed/$1.service.d/low-port.conf" '[Service]
+CapabilityBoundingSet=CAP_NET_BIND_SERVICE
+AmbientCapabilities=CAP_NET_BIND_SERVICE'
 }
 
 install_services() {
@@ -70,8 +128,10 @@ install_services() {
       cmp --silent "$programs/$name" "/usr/local/bin/$name" || install "$programs/$name" /usr/local/bin/
     fi
     [[ -x /usr/bin/$name || -x /usr/local/bin/$name ]] || fail "$name is missing: install it, or give --programs DIR"
-    systemctl cat "$name" >/dev/null 2>&1 || install -m 644 "$units/$name.service" /etc/systemd/system/
+    install_unit "$name"
   done
+  allow_port telegraph-manager "$port"
+  allow_port telegraph-relay "$relay_port"
   systemctl daemon-reload
   id telegraph >/dev/null 2>&1 || useradd --system --user-group --no-create-home --shell /usr/sbin/nologin telegraph
 }
@@ -90,13 +150,15 @@ grant_access() {
 }
 
 create_settings() {
-  local any=0.0.0.0
+  local any=0.0.0.0 relay_operations
+  relay_operations=$(free_port 7444)
+  ((relay_operations == 7444)) || echo "TELEGRAPH_RELAY_OPERATIONS_LISTEN=127.0.0.1:$relay_operations" >>"$etc/relay.env"
   [[ ! -e /proc/net/if_inet6 ]] || any='[::]'
   echo "TELEGRAPH_RELAY_LISTEN=$any:$relay_port" >>"$etc/relay.env"
   create "$config" <<END
 # The command "telegraph-manager config reference" describes all settings.
 name = "manager-1"
-data-dir = "/var/lib/telegraph"
+data-dir = "$data"
 backup-dir = "/var/lib/telegraph-backups"
 wait-for-restore = true
 ca = "$etc/ca.pem"
@@ -106,13 +168,13 @@ registration = "invite"
 client-addresses = ["$host:$port"]
 relays = ["$host:$relay_port"]
 rest-listen = "$any:$port"
-operations-listen = "127.0.0.1:9000"
+operations-listen = "127.0.0.1:$(free_port 9000)"
 discovery-listen = "off"
 
 # These three change when you add managers.
 bootstrap-expect = 1
 advertise = "127.0.0.1"
-raft-listen = "127.0.0.1:7000"
+raft-listen = "127.0.0.1:$(free_port 7000)"
 END
 }
 
@@ -122,17 +184,46 @@ check_for_lost_data() {
   health=$(telegraph-manager health --config "$config" 2>&1) || true
   [[ $health != *'holds backups'* ]] || fail "the manager has backups but no data, and waits for a restore:
 $health
-Stop it with 'systemctl stop telegraph-manager', empty its data directory, restore with '--config $config',
-and run this command again"
+To do so, run this command again with '--restore FILE'"
+}
+
+# Accounts that exist are never replaced, so that a repeated command does not undo later changes.
+restore() {
+  local staged=restored-$$
+  [[ -z $(telegraph-manager volume describe "$data") ]] || fail "nothing was restored, because $data has data. To keep it, leave out
+--restore. To give it up, run 'systemctl stop telegraph-manager', and move its contents away"
+  telegraph-manager volume check "$backup"
+  systemctl stop telegraph-manager
+  install -d -m 700 -o telegraph -g telegraph "$data" "$data/$staged"
+  telegraph-manager restore "$backup" --config "$config" --data-dir "$data/$staged" | sed -n 1p
+  telegraph-manager volume reset --restored "$staged" "$data"
+}
+
+uninstall() {
+  local name
+  for name in "${services[@]}"; do
+    ! systemctl cat "$name" >/dev/null 2>&1 || systemctl disable --quiet --now "$name"
+    ! is_unedited "$installed/$name.service" || rm "$installed/$name.service"
+    rm -f "/usr/local/bin/$name" "$installed/$name.service.d/low-port.conf"
+    rmdir "$installed/$name.service.d" 2>/dev/null || true
+    [[ ! -e $installed/$name.service ]] || echo "$installed/$name.service was edited, and stays."
+    [[ ! -e /usr/bin/$name ]] || echo "$name belongs to a package: remove it with your package manager."
+  done
+  systemctl daemon-reload
+  echo "Telegraph is stopped and uninstalled. The user 'telegraph' stays, and so do the keys, accounts and backups in
+$etc, $data and $data-backups. Setting it up again continues with them."
 }
 
 start_services() {
   local name end=$((SECONDS + 120))
   systemctl enable --quiet "${services[@]}"
   for name in "${services[@]}"; do
-    # A service whose program was replaced still runs the old one.
-    [[ $(readlink "/proc/$(systemctl show --property MainPID --value "$name")/exe") != *' (deleted)' ]] ||
+    # A service whose program or unit was replaced still runs the old one.
+    if [[ -e /run/$name.outdated ||
+      $(readlink "/proc/$(systemctl show --property MainPID --value "$name")/exe") == *' (deleted)' ]]; then
       systemctl stop "$name"
+    fi
+    rm -f "/run/$name.outdated"
   done
   systemctl reset-failed "${services[@]}" 2>/dev/null || true
   systemctl start --no-block "${services[@]}"
@@ -148,25 +239,32 @@ start_services() {
   done
 }
 
-host='' port='' relay_port='' programs=''
+host='' port='' relay_port='' programs='' backup='' uninstalls=''
 while (($#)); do
   case $1 in
     --port) port=${2:?--port needs a number}; shift ;;
     --relay-port) relay_port=${2:?--relay-port needs a number}; shift ;;
     --programs) programs=${2:?--programs needs a directory}; shift ;;
+    --restore) backup=$(realpath -m -- "${2:?--restore needs a file}"); shift ;;
+    --uninstall) uninstalls=yes ;;
     -h | --help) usage; exit ;;
     *) [[ -z $host && $1 != -* ]] || { usage >&2; exit 2; }; host=${1,,} ;;
   esac
   shift
 done
-check_arguments
+[[ -z $uninstalls || -z $host$port$relay_port$programs$backup ]] || fail "--uninstall takes no other argument" 2
+[[ -n $uninstalls ]] || check_arguments
 ((EUID == 0)) || fail "run this as root"
 [[ -d /run/systemd/system ]] || fail "this machine does not run systemd; docs/operating/deploy.md has other ways"
+[[ -z $uninstalls ]] || { uninstall; exit; }
+[[ -z $backup || -f $backup ]] || fail "$backup is no file. 'telegraph-manager backups DIR' lists the backups of a directory" 2
+[[ -z $backup || -e $config ]] || fail "first put your copy of $etc in its place: people trust only the keys in it"
 if [[ -e $config ]]; then check_earlier_run; else check_first_run; fi
 
 install_services
 [[ -e $config ]] || { create_keys; create_settings; }
 grant_access
+[[ -z $backup ]] || restore
 start_services
 telegraph-manager roster renew --config "$config" "${authority[@]}" --unattended --wait 1m >/dev/null ||
   echo "The roster was not renewed. 'telegraph-manager status --config $config' says if it needs to be." >&2

@@ -22,8 +22,9 @@ services:
     deploy:
       endpoint_mode: dnsrr
       restart_policy: {condition: any, delay: 1s}
-      # People know it by the name of one host.
-      placement: {constraints: ["node.id == ${TELEGRAPH_RELAY_NODE:?the id of its host}"]}
+      replicas: ${TELEGRAPH_RELAY_REPLICAS:-1}
+      # People know a relay by the name of its host. Several have "!= none", and their port keeps them apart.
+      placement: {constraints: ["node.id ${TELEGRAPH_RELAY_CHOICE:-==} ${TELEGRAPH_RELAY_NODE:?the id of its host}"]}
       resources:
         limits: {memory: 1G}
 

@@ -1,4 +1,4 @@
-# Five managers in two zones, 3 + 2, for Docker Swarm. docs/operating/deploy.md says what this survives.
+# Five managers in two zones, 3 + 2, for Docker Swarm. docs/operating/swarm.md says what this survives.
 #
 #   docker node update --label-add telegraph.zone=a NODE      (and b for the other)
 #   docker stack deploy --resolve-image never --compose-file deploy/stack.yml telegraph

@@ -31,7 +31,7 @@ quick+=' former_volume long_start busy_host scheduled_backup'
 while (($#)); do
   case $1 in
     --all) chosen=($(compgen -A function drill_ | sed 's/^drill_//')) ;;
-    --hosts) kind=hosts quick='two_zones one_way three_zones bad_version moved_client' ;;
+    --hosts) kind=hosts quick='two_zones one_way three_zones bad_version deaf_version moved_client' ;;
     --json) is_json=yes ;;
     --within) within=$2; shift ;;
     --programs) programs=$2; shift ;;

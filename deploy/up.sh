@@ -1,23 +1,33 @@
 #!/usr/bin/env bash
 # Brings up managers in Docker Swarm, and two people who talk to each other.
 #
-#   deploy/up.sh [--stack FILE] [--managers NUMBER] [--no-people]
-#                [--publish PORT] [--address HOST[:PORT],...|off] [--relay HOST[:PORT]|off]
+#   deploy/up.sh [--stack FILE] [--managers NUMBER] [--no-people] [--registration open|invite|closed]
+#                [--publish PORT] [--address HOST[:PORT],...|off] [--relay HOST[:PORT],...|off] [--force]
 #
 # Creates what is missing: a Swarm, the images, a certificate authority. If there are several hosts,
-# first join them, give them zones (docs/operating/deploy.md), and choose a stack file for them. `deploy/down.sh`
-# removes everything again. --publish opens that TCP port of every host to people outside.
-# --relay runs a relay for people behind routers on this host, which they know as HOST (port 7443).
-# --address is where people reach the published port, for their links; by default at the relay's HOST.
-# --managers is the number of voters, five at first. Later calls keep all but --stack and --no-people.
+# first join them, give them zones (docs/operating/swarm.md), and choose a stack file for them.
+# `deploy/down.sh` removes everything again.
+#
+# --managers      is the number of voters, five at first.
+# --registration  says who can create an account; at first, anybody.
+# --publish       opens that TCP port of every host to people outside.
+# --relay         runs a relay for people behind routers on this host, which they know as HOST (port
+#                 7443). With the names of several hosts, every host runs one.
+# --address       is where people reach the published port, for their links; by default at the relays.
+# --force         changes all zones at once and without checks, although that may cost the quorum.
+#
+# Later calls, on any manager of the Swarm, keep all but --no-people and --force.
 set -euo pipefail
+# shellcheck source=deploy/common.sh
 source "$(dirname "$0")/common.sh"
 
-stack_file=$deploy/stack-single.yml has_people=yes port='' addresses='' wanted_managers=''
+stack_file='' is_forced='' has_people=yes port='' addresses='' wanted_managers=''
 while (($#)); do
   case $1 in
     --stack) stack_file=$2; shift ;;
     --no-people) has_people='' ;;
+    --force) is_forced=yes ;;
+    --registration) export TELEGRAPH_REGISTRATION=${2:?--registration needs open, invite or closed}; shift ;;
     --managers)
       [[ ${2:-} =~ ^([1-9]|1[0-5])$ ]] || { echo "--managers needs a number from 1 to 15, such as 3" >&2; exit 2; }
       wanted_managers=$2
@@ -34,33 +44,32 @@ while (($#)); do
       shift
       ;;
     --relay)
-      if [[ ${2:-} == off ]]; then
-        export TELEGRAPH_RELAY_ADDRESS=''
-      else
-        TELEGRAPH_RELAY_ADDRESS=$(relay_address "${2:-}") || exit 2
-        export TELEGRAPH_RELAY_ADDRESS
-      fi
+      TELEGRAPH_RELAY_ADDRESS=$(address_list "${2:-}" --relay) || exit 2
+      export TELEGRAPH_RELAY_ADDRESS
+      (($(tr , '\n' <<<"$TELEGRAPH_RELAY_ADDRESS" | sed 's/.*://' | sort -u | wc -l) == 1)) ||
+        refuse "--relay needs the same port for all hosts" || exit 2
       shift
       ;;
-    *) sed -n '2,12s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+    *) sed -n '2,/^[^#]/s/^# \?//p' "$0" >&2; exit 2 ;;
   esac
   shift
 done
 
-former_port=$(cat "$created/settings/TELEGRAPH_PUBLIC_PORT" 2>/dev/null) || true
+former_port=$(settings | sed -n 's/^TELEGRAPH_PUBLIC_PORT=//p') || check_swarm
 recall_settings
+[[ ${TELEGRAPH_REGISTRATION:-open} =~ ^(open|invite|closed)$ ]] ||
+  refuse "--registration needs open, invite or closed" || exit 2
+: "${stack_file:=$(last_stack_file)}"
+[[ -f $stack_file ]] || refuse "the stack file $stack_file is missing: name it with --stack" || exit 2
+# Another host may have its clone in another place.
+TELEGRAPH_STACK_FILE=$(realpath --relative-base "$deploy" "$stack_file")
+export TELEGRAPH_STACK_FILE
 if [[ -n $port && -z $addresses && ! -v TELEGRAPH_CLIENT_ADDRESSES && -n ${TELEGRAPH_RELAY_ADDRESS:-} ]]; then
-  addresses=${TELEGRAPH_RELAY_ADDRESS%:*}
+  addresses=$(sed -E 's/:[0-9]+(,|$)/\1/g' <<<"$TELEGRAPH_RELAY_ADDRESS")
 fi
 if [[ -n $addresses ]]; then
-  export TELEGRAPH_CLIENT_ADDRESSES=''
-  IFS=, read -ra listed <<<"$addresses"
-  ((${#listed[@]} <= 8)) || { echo "--address takes at most eight addresses" >&2; exit 2; }
-  [[ $addresses != off ]] || listed=()
-  for address in "${listed[@]}"; do
-    address=$(relay_address "$address" --address "${TELEGRAPH_PUBLIC_PORT:-8000}") || exit 2
-    TELEGRAPH_CLIENT_ADDRESSES+=${TELEGRAPH_CLIENT_ADDRESSES:+,}$address
-  done
+  TELEGRAPH_CLIENT_ADDRESSES=$(address_list "$addresses" --address "${TELEGRAPH_PUBLIC_PORT:-8000}") || exit 2
+  export TELEGRAPH_CLIENT_ADDRESSES
 elif [[ -n $port && -n $former_port && -n ${TELEGRAPH_CLIENT_ADDRESSES:-} ]]; then
   TELEGRAPH_CLIENT_ADDRESSES=$(sed -E "s/:$former_port(,|$)/:$port\1/g" <<<"$TELEGRAPH_CLIENT_ADDRESSES")
 fi
@@ -70,7 +79,7 @@ if [[ -n $wanted_managers ]]; then
   check_growth "$stack_file" "$wanted_managers" || exit 2
   voters=$(manager status 2>/dev/null | awk '$1 == "voters" { print $2 + 0 }') || true
   if ((${voters:-0} > wanted_managers)); then
-    echo "the cluster has $voters voters, and could lose its quorum: shrink it first (docs/operating/deploy.md)" >&2
+    echo "the cluster has $voters voters, and could lose its quorum: shrink it first (docs/operating/swarm.md)" >&2
     exit 2
   fi
   export TELEGRAPH_VOTERS=$wanted_managers
@@ -79,34 +88,41 @@ fi
 if [[ -n $port && $(docker run --rm --network none "$(current_image)" serve --help) != *--never-votes* ]]; then
   export TELEGRAPH_DEAD_AFTER=${TELEGRAPH_DEAD_AFTER:-365d}
 fi
-deploy_relay
-signing=--unattended
-if is_empty service "$of_stack"; then
-  rm -f "$TELEGRAPH_CERTS/clients-ca.pem"
-  # Managers that are created just now are believed about those on other hosts.
-  if [[ ! -e $TELEGRAPH_CERTS/ca.key.roster ]] && is_empty volume "$of_stack"; then signing=''; fi
+check_rollout "$stack_file" "$(current_image)"
+check_relays
+is_checked=yes
+if (($(active_hosts | wc -l) > 2 && $(docker node ls --quiet --filter role=manager | wc -l) < 3)); then
+  echo "warning: the loss of one host can stop the Swarm. Make three hosts its managers: docker node promote HOST" >&2
 fi
+deploy_relay
+has_stack || rm -f "$TELEGRAPH_CERTS/clients-ca.pem"
 step "the managers"
 deploy "$stack_file"
 wait_until "all managers to run this version" is_settled
 wait_until "a leader, and all voters to answer" has_voters "${wanted_managers:-*}"
-step "the roster of their keys"
-renew_roster ${signing:+"$signing"} ||
-  echo "The roster is unchanged. To renew it (docs/operating/roster.md): source deploy/common.sh; renew_roster" >&2
+offer_roster
 [[ -z $port ]] || publish
 # An election may be under way.
 manager status || wait_until "a leader" has_voters '*'
+registration=$(given_registration)
+[[ $registration != closed ]] || exit 0
+if [[ -n $port && $registration != invite ]]; then
+  echo "warning: anybody who reaches port $port can register. To require invitations, add --registration invite" >&2
+fi
 if [[ -n $port && -n ${TELEGRAPH_CLIENT_ADDRESSES:-} ]] && link=$(manager account invite --link); then
   step "for the first person outside; \`manager account invite --link\` makes another"
   echo "telegraph web $link"
 elif [[ -n $port ]]; then
   echo "Invitation links name internal addresses until you give --address HOST." >&2
   step "for people outside, with the name of any host"
-  echo "telegraph --manager HOST:$port --ca-fingerprint $(manager certs fingerprint /run/secrets/ca.pem) register NAME"
+  [[ $registration != invite ]] || code=" --invitation $(manager account invite)"
+  echo "telegraph --manager HOST:$port --ca-fingerprint $(manager certs fingerprint /run/secrets/ca.pem) register NAME${code:-}"
 fi
 [[ -n $has_people ]] || exit 0
 
 step "two people"
+docker container inspect "$stack-"{alice,bob} >/dev/null 2>&1 || docker image inspect "$client_image" >/dev/null ||
+  refuse "the managers run, but the two people need the image $client_image: load it, or give --no-people"
 bring_online alice
 bring_online bob
 telegraph alice send bob "Hello Bob, nobody else can read this." >/dev/null

@@ -1,15 +1,25 @@
 # Alerts for Telegraph's managers and relay. Each says what to do, or where that is written: "runbook" is
-# a section of docs/operating/runbook.md. alerts_test.yml tests every one of them.
+# a section of docs/operating/runbook.md. alerts_test.yml tests every one of them with invented series,
+# and test-live.sh some with real failures.
 groups:
   - name: telegraph
     rules:
+      # Only a leader knows whether it has a quorum. The others believe any message from it.
       - alert: NoLeader
-        expr: max(raft_has_leader) == 0 or absent(raft_has_leader)
+        expr: absent(raft_is_leader == 1)
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: No manager knows a leader. Nobody can register, log in or come online.
+          summary: No manager leads with a quorum. Nobody can register, log in or come online.
           runbook: "\"Too few managers are left\""
+      # A standby that has ended leaves Docker's DNS, but stays a member until it is removed.
+      - alert: NoPublishedPort
+        expr: count(raft_peer_reachable{name=~"public-.*"}) unless count(telegraph_manager_info{name=~"public-.*"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No published manager answers. Nobody outside can register, log in or come online.
+          runbook: "\"No published port answers\""
       - alert: ManagerAway
         expr: max(raft_voters) - count(raft_voters unless telegraph_manager_votes == 0) > 0
         for: 5m
@@ -116,7 +126,7 @@ groups:
           runbook: docs/operating/roster.md
       # A relay that has ended leaves Docker's DNS, and then has no `up` at all.
       - alert: RelayAway
-        expr: count(up{job="relay"} == 0) or (count(max_over_time(up{job="relay"}[1d])) unless count(up{job="relay"}))
+        expr: count(up{job="relay"} == 0) or max_over_time(sum(up{job="relay"})[1d:1m]) > (sum(up{job="relay"}) or vector(0))
         for: 2m
         labels: {severity: critical}
         annotations:

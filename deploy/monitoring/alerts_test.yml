@@ -8,7 +8,7 @@ tests:
       - {series: 'raft_voters{instance="a"}', values: '3x80'}
       - {series: 'raft_voters{instance="b"}', values: '3x80'}
       - {series: 'raft_voters{instance="c"}', values: '3x80'}
-      - {series: 'raft_has_leader{instance="a"}', values: '1x80'}
+      - {series: 'raft_is_leader{instance="a"}', values: '1x80'}
       - {series: 'raft_leader_changes_total{instance="a"}', values: '1x80'}
       - {series: 'raft_slow_disk{instance="a"}', values: '0x80'}
       - {series: 'raft_low_disk{instance="a"}', values: '0x80'}
@@ -30,7 +30,7 @@ tests:
       - {series: 'raft_voters{instance="d"}', values: '3x80'}
       - {series: 'telegraph_manager_votes{instance="d"}', values: '0x80'}
       - {series: 'telegraph_manager_votes{instance="a"}', values: '1x80'}
-      - {series: 'raft_has_leader{instance="a"}', values: '1x80'}
+      - {series: 'raft_is_leader{instance="a"}', values: '1x80'}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 7m
@@ -45,8 +45,8 @@ tests:
   - name: no leader for longer than an election takes
     interval: 30s
     input_series:
-      - {series: 'raft_has_leader{instance="a"}', values: '1x4 0x20'}
-      - {series: 'raft_has_leader{instance="b"}', values: '1x4 0x20'}
+      - {series: 'raft_is_leader{instance="a"}', values: '1x4 0x20'}
+      - {series: 'raft_has_leader{instance="standby"}', values: '1x24'}
     alert_rule_test:
       - {eval_time: 150s, alertname: NoLeader}
       - eval_time: 4m
@@ -54,7 +54,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: &no_leader
-              summary: No manager knows a leader. Nobody can register, log in or come online.
+              summary: No manager leads with a quorum. Nobody can register, log in or come online.
               runbook: '"Too few managers are left"'
 
   - name: no manager answers at all
@@ -68,7 +68,7 @@ tests:
   - name: everything else that can be wrong with one manager
     interval: 30s
     input_series:
-      - {series: 'raft_has_leader{instance="a"}', values: '1x80'}
+      - {series: 'raft_is_leader{instance="a"}', values: '1x80'}
       - {series: 'raft_leader_changes_total{instance="a"}', values: '0+1x80'}
       - {series: 'raft_slow_disk{instance="a"}', values: '1x80'}
       - {series: 'raft_low_disk{instance="a"}', values: '1x80'}
@@ -94,7 +94,7 @@ tests:
   - name: the last backup was made three days ago
     interval: 1h
     input_series:
-      - {series: 'raft_has_leader{instance="a"}', values: '1x80'}
+      - {series: 'raft_is_leader{instance="a"}', values: '1x80'}
       - {series: 'telegraph_last_backup_timestamp_seconds{instance="a"}', values: '3600x80'}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
@@ -113,7 +113,7 @@ tests:
   - name: two of three managers are replaced in turn, and then the roster is renewed
     interval: 1m
     input_series:
-      - {series: 'raft_has_leader{instance="a"}', values: '1x60'}
+      - {series: 'raft_is_leader{instance="a"}', values: '1x60'}
       - {series: 'telegraph_roster_managers{instance="a"}', values: '3x60'}
       - {series: 'telegraph_roster_outdated{instance="a"}', values: '0x4 1x39 0x15'}
       - {series: 'telegraph_roster_confirming{instance="a"}', values: '1x60'}
@@ -139,7 +139,7 @@ tests:
   - name: going without a roster is no alarm, unlike a key log that diverges or fills
     interval: 1m
     input_series:
-      - {series: 'raft_has_leader{instance="a"}', values: '1x60'}
+      - {series: 'raft_is_leader{instance="a"}', values: '1x60'}
       - {series: 'telegraph_roster_managers{instance="a"}', values: '0x60'}
       - {series: 'telegraph_roster_confirming{instance="a"}', values: '0x60'}
       - {series: 'telegraph_key_log_diverged{instance="a"}', values: '0x29 1x30'}
@@ -157,7 +157,7 @@ tests:
   - name: a relay fills, hangs, and leaves the DNS
     interval: 1m
     input_series:
-      - {series: 'raft_has_leader{instance="a"}', values: '1x60'}
+      - {series: 'raft_is_leader{instance="a"}', values: '1x60'}
       - {series: 'up{job="relay", instance="r"}', values: '1x29 0x9 stale'}
       - {series: 'telegraph_relay_lines{instance="r"}', values: '10x9 95x19 stale'}
       - {series: 'telegraph_relay_lines_limit{instance="r"}', values: '100x29 stale'}
@@ -177,3 +177,23 @@ tests:
         eval_time: 55m
         exp_samples:
           - {labels: '{alertname="RelayAway"}', value: 1}
+
+  - name: one of two hosts leaves the DNS with its relay and its port, and then the other port closes
+    interval: 1m
+    input_series:
+      - {series: 'raft_is_leader{instance="a"}', values: '1x30'}
+      - {series: 'raft_peer_reachable{instance="a", name="public-1"}', values: '1x9 0x20'}
+      - {series: 'telegraph_manager_info{name="public-1"}', values: '1x9 stale'}
+      - {series: 'telegraph_manager_info{name="public-2"}', values: '1x19 stale'}
+      - {series: 'up{job="relay", instance="r"}', values: '1x9 stale'}
+      - {series: 'up{job="relay", instance="s"}', values: '1x30'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="RelayAway"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="RelayAway"}', value: 1}
+          - {labels: '{alertname="NoPublishedPort"}', value: 1}

@@ -1,0 +1,256 @@
+#!/usr/bin/env bash
+# Backs up, restores and recovers the managers of a Swarm stack. Run it on any manager of the Swarm,
+# whether Telegraph's managers run or not.
+#
+#   deploy/data.sh backup FILE           writes the newest data to a file on this machine
+#   deploy/data.sh list                  verifies and lists the backups of all hosts, the newest last
+#   deploy/data.sh restore FILE [--yes]  goes back to a file on this machine, or to HOST:FILE of the list
+#   deploy/data.sh recover               shows what is left after the loss of the quorum; with
+#                                        --accept-loss, makes a new cluster from the newest data
+#
+# With --from WORD, backup and recover use only the data of that host, manager or cluster.
+set -euo pipefail
+shopt -s inherit_errexit
+# shellcheck source=deploy/common.sh
+source "$(dirname "$0")/common.sh"
+
+now=$(date -u +%Y%m%dT%H%M%SZ)
+as_caller=(--user "$(id -u):$(id -g)")
+
+usage() { sed -n '2,/^[^#]/s/^# \?//p' "$0"; }
+
+# Prints the host that has a name.
+host_named() {
+  local host
+  for host in $hosts; do [[ $(host_name "$host") != "$1" ]] || { echo "$host"; return; }; done
+  refuse "no running host of the stack is named $1"
+}
+
+# Prints the value of --mount that shows the directory of a file on this machine as /files.
+files_mount() {
+  local directory
+  directory=$(dirname "$1")
+  echo "type=bind,\"source=${directory//\"/\"\"}\",target=/files"
+}
+
+# Runs a command of `volume` on all data volumes that a host may have: `on_volumes ARGUMENT... HOST`.
+# Swarm cannot list them, and forgets the numbers of tasks that it has scaled away.
+on_volumes() {
+  local host=${*: -1} service slot mounts=() paths=()
+  for service in $(voter_services) ${TELEGRAPH_PUBLIC_PORT:+public}; do
+    [[ $(hosts_of "$service") == *"$host"* ]] || continue
+    for slot in $(seq "$slots"); do
+      mounts+=(--mount "$(data_mount "$service-$slot" "/volumes/$service-$slot")")
+      paths+=("/volumes/$service-$slot")
+    done
+  done
+  job "$host" "${mounts[@]}" "$tool" volume "${@:1:$#-1}" "${paths[@]}" | sed "s/^/$host $(host_name "$host") /"
+}
+
+# Shows the data of all hosts, and sets `holder` and `survivor` to the host and the name of the newest.
+choose_survivor() {
+  local found
+  found=$(in_parallel "$hosts" on_volumes describe | sort -k 2)
+  cut -d ' ' -f 2- <<<"$found"
+  [[ -z $from ]] || found=$(grep -F " $from " <<<"${found//$'\n'/ $'\n'} ") || refuse "no data belongs to $from"
+  found=$(docker run --rm --interactive --network none "$tool" volume choose "$@" <<<"$found")
+  read -r holder _ survivor _ <<<"$found"
+  echo "The newest data is that of $survivor on $(host_name "$holder")."
+}
+
+back_up_survivor() { job "$holder" --mount "$(data_mount "$survivor")" --mount "$(backups_mount)" "$tool" backup "$1"; }
+
+# Copies a backup from the job that `sender` describes to that of `receiver`: `carry FROM TO [--remove]`.
+carry() {
+  local name=$stack-sender-$RANDOM
+  job_name=$name managers_job "${sender[@]}" "$tool" volume send "$1" 0.0.0.0:7001 "${@:3}" &
+  managers_job "${receiver[@]}" "$tool" volume receive "$2" "$name:7001" ||
+    { docker service rm "$name" >/dev/null 2>&1 || true; return 1; }
+  wait $!
+}
+
+back_up() {
+  local leader copy=/backups/$now-$RANDOM.outgoing
+  file=$(realpath "$file")
+  [[ ! -e $file ]] || refuse "$file exists already; choose another name"
+  [[ -w $(dirname "$file") ]] || refuse "you cannot write to $(dirname "$file")"
+  if [[ -z $from ]] && leader=$(manager status 2>/dev/null | awk '$2 == "leader" { print $1 }') &&
+    leader=$(running_voters | grep "^$leader "); then
+    read -r survivor holder _ <<<"$leader"
+  else
+    [[ -z $absent ]] || echo "warning: these hosts cannot be asked, and may have newer data: $absent" >&2
+    choose_survivor
+  fi
+  back_up_survivor "$copy" >/dev/null
+  sender=("$holder")
+  receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$file")")
+  carry "$copy" "/files/${file##*/}" --remove
+  docker run --rm --network none "${receiver[@]:1}" --workdir /files "$tool" backups -- "${file##*/}"
+}
+
+list_at() {
+  local name
+  name=$(host_name "$1")
+  { job "$1" --user 0 --mount "$(backups_mount)" "$tool" backups /backups 2>&1 >&3 | sed "s/^/$name: /" >&2; } 3>&1 |
+    sed --unbuffered "s| /backups/| $name:/backups/|"
+}
+
+list() {
+  [[ -z $absent ]] || echo "warning: these hosts cannot be asked: $absent" >&2
+  in_parallel "$hosts" list_at | LC_ALL=C sort
+}
+
+# Prints each service with the number of tasks that it gets afterwards.
+planned_replicas() {
+  services | awk -v voters="$voters" -v zones="$(voter_services | wc -l)" '
+    /^manager/ { zone++; print $1, ($2 ? $2 : int((voters + zones - zone) / zones)) } $1 == "public"'
+}
+
+scale_to() { sed "s/^/${stack}_/; s/ /=/" | quietly xargs docker service scale --detach; }
+
+has_stopped() {
+  local tasks
+  tasks=$(awk -v stack="$stack" '{ print stack "_" $1 }' <<<"$replicas" |
+    xargs docker service ps --no-resolve --format '{{.Node}} {{.CurrentState}}') || return
+  ! grep -F "$hosts" <<<"$tasks" | grep -E ' (Running|Starting|Preparing) '
+}
+
+stop_managers() {
+  [[ -z ${replicas:-} ]] || return 0
+  step "stopping all managers"
+  before=$(services | grep -E '^(manager|public )')
+  replicas=$(recall replicas)
+  [[ -n $replicas ]] || replicas=$(planned_replicas)
+  remember replicas "$replicas"
+  trap give_up EXIT
+  awk '{ print $1, 0 }' <<<"$replicas" | scale_to
+  wait_until "all managers to stop" has_stopped
+}
+
+give_up() {
+  check_no_restore || return
+  echo "No data was changed, and the managers return to their former state." >&2
+  scale_to <<<"$before"
+  forget replicas
+}
+
+# Swarm knows nothing of volumes, so the first manager is tied to the restored one until it runs.
+start_managers() {
+  local service count expected=0 update=(docker service update --detach --no-resolve-image "${stack}_$first")
+  step "starting the managers"
+  quietly "${update[@]}" --constraint-add "node.id==$target" --replicas 1
+  wait_for_update "$first"
+  quietly "${update[@]}" --constraint-rm "node.id==$target"
+  scale_to <<<"$replicas"
+  trap - EXIT
+  forget restoring
+  forget replicas
+  while read -r service count; do
+    [[ $service == public || -z $(hosts_of "$service") ]] || expected=$((expected + count))
+  done <<<"$replicas"
+  wait_until "all voters" has_voters $((expected < voters ? expected : voters))
+  offer_roster
+  manager status || true
+  [[ -z ${TELEGRAPH_PUBLIC_PORT:-} || $replicas != *'public 0' ]] ||
+    echo "No port is open for people outside. To open it: deploy/up.sh --no-people --publish $TELEGRAPH_PUBLIC_PORT"
+}
+
+# Replaces the cluster by one from the backup that `sender` has at a path.
+replace_cluster() {
+  for first in $(voter_services); do
+    target=$(hosts_of "$first" | sed -n 1p)
+    [[ -z $target ]] || break
+  done
+  receiver=("${target:?no host has a zone}" --mount "$(data_mount "$first-1")")
+  carry "$1" "/data/$now.incoming"
+  stop_managers
+  step "restoring $first-1 on $(host_name "$target")"
+  managers_job "${receiver[@]}" --hostname "$first-1" "$(image_of "$first")" \
+    restore "/data/$now.incoming" --data-dir "/data/restored-$now" >/dev/null
+  remember restoring "$file"
+  in_parallel "$hosts" on_volumes reset --restored "restored-$now"
+  start_managers
+}
+
+check_all_hosts() {
+  [[ -z $absent ]] || refuse "nothing was changed, because these hosts could return with the old cluster: $absent." \
+    "Bring them back, or remove them from the Swarm (docs/operating/swarm.md)"
+  check_image "$tool" "$hosts"
+}
+
+restore() {
+  local path reading
+  if [[ -f $file ]]; then
+    file=$(realpath "$file")
+    path=/files/${file##*/}
+    sender=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$file"),readonly")
+  else
+    [[ $file == *:/backups/* ]] || refuse "$file is neither a file here, nor a HOST:FILE of \`deploy/data.sh list\`"
+    path=${file#*:}
+    holder=$(host_named "${file%%:*}")
+    sender=("$holder" --user 0)
+  fi
+  reading=(job "${sender[@]}" --mount "$(backups_mount)" "$tool")
+  "${reading[@]}" volume check "$path"
+  check_all_hosts
+  if [[ -z $is_confirmed ]]; then
+    "${reading[@]}" backups "$path"
+    confirm "This stops all managers, and undoes all changes since this backup."
+  fi
+  replace_cluster "$path"
+}
+
+recover() {
+  local copy=/backups/recovery-$now.backup
+  check_no_restore
+  check_all_hosts
+  choose_survivor --for-recovery
+  [[ -n $accepts_loss ]] || refuse "Nothing was changed. If a majority is lost for good, add --accept-loss:" \
+    "all later writes are then lost."
+  stop_managers
+  # Only now can the logs be read to their ends.
+  choose_survivor --for-recovery
+  back_up_survivor "$copy"
+  file=$(host_name "$holder"):$copy
+  sender=("$holder")
+  replace_cluster "$copy"
+}
+
+words=() from='' is_confirmed='' accepts_loss='' replicas=''
+while (($#)); do
+  case $1 in
+    --from) from=${2:?--from needs a host, a manager or a cluster}; shift ;;
+    --yes) is_confirmed=yes ;;
+    --accept-loss) accepts_loss=yes ;;
+    -h | --help) usage; exit ;;
+    -*) usage >&2; exit 2 ;;
+    *) words+=("$1") ;;
+  esac
+  shift
+done
+[[ ${words[0]:-}/${#words[@]} =~ ^((backup|restore)/2|(list|recover)/1)$ ]] || { usage >&2; exit 2; }
+file=${words[1]:-}
+
+check_swarm
+has_stack || refuse "this Swarm has no stack '$stack': create it with deploy/up.sh first"
+recall_settings
+# The service may have been scaled up by hand.
+[[ $({ services; recall replicas; }) != *'public '[1-9]* ]] || : "${TELEGRAPH_PUBLIC_PORT:=8000}"
+tool=$(current_image)
+docker run --rm --network none "$tool" volume --help >/dev/null 2>&1 ||
+  refuse "this needs an image of 0.1.2 or later on all hosts, which the managers need not run: name it in TELEGRAPH_TAG"
+hosts=$(stack_hosts "$(voter_services)")
+absent=$(absent_hosts)
+voters=$(variables_of "$(voter_services | sed -n 1p)" | sed -n 's/^TELEGRAPH_BOOTSTRAP_EXPECT=//p')
+# The highest number that a task is known to have had. Five is the size of a new stack.
+slots=$({
+  echo "5 $voters $(wc -l <<<"$hosts")"
+  recall replicas
+  docker stack ps --format '{{.Name}}' "$stack" 2>/dev/null || true
+} | tr ' .' '\n' | grep -xE '[0-9]{1,2}' | sort -n | tail -n 1)
+case ${words[0]} in
+  backup) back_up ;;
+  list) list ;;
+  restore) restore ;;
+  recover) recover ;;
+esac

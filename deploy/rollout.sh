@@ -1,0 +1,253 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2154,SC2030,SC2031 # The variables are those of common.sh, and stay in `deploy`.
+# Part of common.sh: applies a stack file to one service after the other. Each step looks at the tasks
+# that run, and not at what was asked for earlier, so that a rollout can be repeated at any point.
+
+# The parts of a task that these scripts change.
+essence='{{with .ContainerSpec}}{{.Image}} {{json .Env}} {{json .Secrets}} {{json .Mounts}}{{end}}'
+essence+=' {{with .Resources}}{{json .Limits}}{{end}}'
+
+# Creates the managers of a stack file, or gives them another image, settings or certificates:
+# `deploy FILE [IMAGE]`. They keep their image unless TELEGRAPH_TAG names another, and their number if
+# the service was scaled, unless `up.sh --managers` has set it.
+deploy() (
+  # A question that Swarm has not answered must not look as if nothing ran.
+  set -o pipefail
+  recall_settings || exit
+  if [[ -n ${2:-} ]]; then new=$(docker image inspect --format '{{.Id}}' "$2"); else new=$(current_image); fi || exit
+  [[ -n ${is_checked:-} ]] || check_rollout "$1" "$new" || exit
+  # Only a new stack gets this by default: a further variable would restart an existing one.
+  has_stack || export TELEGRAPH_WAIT_FOR_RESTORE=${TELEGRAPH_WAIT_FOR_RESTORE-true}
+  save_settings || exit
+  # A mode that was set with `docker service update` stays.
+  grep --quiet TELEGRAPH_REGISTRATION "$1" || : "${TELEGRAPH_REGISTRATION:=$(given_registration)}"
+  choose_replicas "$1"
+  TELEGRAPH_TLS_VERSION=$(tls_version) || exit
+  export TELEGRAPH_TLS_VERSION TELEGRAPH_MANAGER_IMAGE=$new
+  forget replicas
+  running=$(running_voters) || exit
+  if [[ -n ${is_forced:-} || -z $running ]]; then
+    apply "$1" && forget restoring
+    exit
+  fi
+  for service in $(in_order "$1"); do
+    undo_failed_update "$service"
+    wait_for_spare "$service" || exit
+    only_service "$1" "$service" >"$created/service.yml"
+    apply "$1" "$created/service.yml" && wait_for_update "$service" || exit
+  done
+)
+
+# Fails if a rollout must not begin: `check_rollout FILE IMAGE`.
+check_rollout() {
+  local service
+  [[ -z ${is_forced:-} ]] || return 0
+  check_no_restore && check_certificates || return
+  for service in $(services | awk '/^manager-[abc] [1-9]/ { print $1 }'); do
+    [[ -n $(hosts_of "$service")$(running_in "$service") ]] ||
+      refuse "nothing was changed, because no host of zone ${service#*-} runs: bring one back, or replace it" || return
+  done
+  [[ -n $(services_in "$1") ]] || refuse "$1 has no services, or does not indent them by two spaces" || return
+  [[ -z $(absent_hosts) ]] || echo "warning: these hosts need the image before they return: $(absent_hosts)" >&2
+  check_image "$2" "$(stack_hosts "$(services_in "$1")")"
+}
+
+# Secrets cannot be changed, so that their names follow their contents.
+tls_version() { cat "$TELEGRAPH_CERTS"/{ca.pem,manager.pem,manager.key} | sha256sum | cut -c 1-12; }
+
+# Fails if this host has certificates that the stack has since replaced.
+check_certificates() {
+  local secret
+  secret=$stack-key-$(tls_version)
+  has_stack && docker secret inspect "$secret" >/dev/null 2>&1 || return 0
+  [[ $(docker service ls --quiet --filter "$of_stack" | xargs docker service inspect --format '{{json .Spec}}') == *"$secret"* ]] ||
+    refuse "$TELEGRAPH_CERTS is an outdated copy: use the newest. To go back to it, first run: docker secret rm $secret"
+}
+
+# Some volumes may have the old cluster and some the new one, which must not both start.
+check_no_restore() {
+  local file
+  file=$(recall restoring) || return
+  [[ -z $file ]] || refuse "a restore was interrupted. Finish it first: deploy/data.sh restore ${file@Q}"
+}
+
+choose_replicas() {
+  local service count
+  # This number holds for a service that does not exist, or was scaled to 0.
+  [[ -z ${TELEGRAPH_VOTERS:-} ]] || spread "$1" "$TELEGRAPH_VOTERS"
+  while read -r service count; do
+    [[ $count == 0 && $service != public ]] || export "TELEGRAPH_REPLICAS_${service//-/_}=$count"
+  done < <(services)
+  [[ -z ${wanted_managers:-} ]] || spread "$1" "$wanted_managers"
+}
+
+# Divides a number of managers among the zones of a stack file: `spread FILE NUMBER`.
+spread() {
+  local names index
+  mapfile -t names < <(grep -o 'TELEGRAPH_REPLICAS_manager[a-z_]*' "$1")
+  for index in "${!names[@]}"; do
+    export "${names[index]}=$((($2 + ${#names[@]} - 1 - index) / ${#names[@]}))"
+  done
+}
+
+# Fails unless a number of managers keeps all that exist: `check_growth FILE NUMBER`.
+check_growth() (
+  spread "$@"
+  services | while read -r service present; do
+    wanted=TELEGRAPH_REPLICAS_${service//-/_}
+    if [[ $service != public ]] && ((${!wanted:-0} < present)); then
+      refuse "with $1, --managers $2 leaves ${!wanted:-0} of the $present tasks of '$service', which risks the quorum." \
+        "Give the whole stack file, and shrink the cluster first (docs/operating/swarm.md)" || exit
+    fi
+  done
+)
+
+services_in() { sed -n '/^services:/,/^[a-z]/s/^  \([[:alnum:]_-]*\):.*/\1/p' "$1"; }
+
+# Prints the services of a stack file. Zones with a manager that is missing or cut off come first.
+in_order() {
+  local service running all_answer='' later=()
+  ! { has_voters '*' && manager health; } >/dev/null 2>&1 || all_answer=yes
+  for service in $(services_in "$1"); do
+    running=$(running_in "$service" 2>/dev/null) || true
+    if [[ $service != manager* ]] ||
+      { [[ -n $running ]] && has_settled "$service" && { [[ -n $all_answer ]] || in_parallel "$running" has_leader; }; }; then
+      later+=("$service")
+    else
+      echo "$service"
+    fi
+  done
+  echo "${later[@]}"
+}
+
+# Both fail for a task that cannot be asked.
+has_leader() { [[ $(beside_task "$1" health 2>&1) == *'[+]leader'* ]]; }
+lacks_leader() { [[ $(beside_task "$1" health 2>&1) == *'[-]leader'* ]]; }
+
+# Prints a stack file with one service, which leaves the others alone: `only_service FILE SERVICE`. They
+# become extensions, because they may define anchors.
+only_service() {
+  awk -v keep="$2:" '/^[a-z]/ { is_inside = /^services:/; if (is_inside) next }
+    is_inside && /^  [^ #]/ { print ($1 == keep ? "services:" : "x-omitted-" NR ":") } 1' "$1"
+}
+
+# Prints an addition to a stack file that gives lines to all its services: `for_each_service FILE LINE...`.
+for_each_service() {
+  local service
+  grep '^version:' "$1" || true
+  echo "services:"
+  for service in $(services_in "$1"); do
+    echo "  $service:"
+    printf '    %s\n' "${@:2}"
+  done
+}
+
+# Hands a stack file, or a part of it, to Swarm: `apply FILE [PART]`.
+apply() (
+  file=${2:-$1} additions=$(realpath "$created") parts=()
+  if [[ -n ${TELEGRAPH_RELAY_ADDRESS:-} ]]; then
+    naming_relay "$file" >"$additions/naming-relay.yml"
+    parts+=(--compose-file "$additions/naming-relay.yml")
+  fi
+  # In the stack file, even an empty variable would restart the managers of an existing stack.
+  for name in TELEGRAPH_{CLIENT_ADDRESSES,WAIT_FOR_RESTORE,REGISTRATION}; do
+    [[ -n ${!name:-} ]] || continue
+    for_each_service "$file" "environment: {$name: '${!name}'}" >"$additions/$name.yml"
+    parts+=(--compose-file "$additions/$name.yml")
+  done
+  # Docker would keep an image that `docker service update` has set, if the label names the wanted one.
+  is_stale='{{ne (index .Spec.Labels "com.docker.stack.image") .Spec.TaskTemplate.ContainerSpec.Image}}'
+  for service in $(services_in "$file"); do
+    [[ $(service_field "$service" "$is_stale" 2>/dev/null) == true ]] || continue
+    quietly docker service update --detach --no-resolve-image --image "$TELEGRAPH_MANAGER_IMAGE" "${stack}_$service" || exit
+  done
+  # Paths are relative to the first file.
+  main=$(mktemp "$(dirname "$1")/.stack.XXXXXX" 2>/dev/null || mktemp) || exit
+  trap 'rm "$main"' EXIT
+  cat "$file" >"$main"
+  quietly docker stack deploy --resolve-image never --compose-file "$main" "${parts[@]}" "$stack"
+)
+
+# Prints the essence of each running task of a service.
+running_essences() {
+  running_in "$1" | awk '{ print $4 }' |
+    xargs --no-run-if-empty docker inspect --type task --format "{{with .Spec}}$essence{{end}}"
+}
+
+# Whether all tasks of a service run as it is defined, and none is being replaced.
+has_settled() {
+  local found count state wanted
+  found=$(service_field "$1" "{{with .Spec.Mode.Replicated}}{{.Replicas}}{{else}}0{{end}} \
+    {{with .UpdateStatus}}{{.State}}{{else}}completed{{end}} {{with .Spec.TaskTemplate}}$essence{{end}}") || return
+  read -r count state wanted <<<"$found"
+  ((count == 0)) || [[ $state == *completed && $(running_essences "$1" | grep -cF "$wanted") == "$count" ]]
+}
+
+is_settled() {
+  local service
+  for service in $(services | cut -d ' ' -f 1); do has_settled "$service" || return; done
+}
+
+# Takes back an update whose first task has not started. That stops no running task, whereas another
+# update might. An attempt therefore costs one task, however often it is repeated.
+undo_failed_update() {
+  local before
+  before=$(service_field "$1" "{{with .PreviousSpec}}{{with .TaskTemplate}}$essence{{end}}{{end}}" 2>/dev/null) || return 0
+  [[ -n $before && $before != "$(template_of "$1" "$essence")" && $(running_essences "$1" | sort -u) == "$before" ]] || return 0
+  echo "taking back the unfinished update of $1" >&2
+  # If the old version no longer starts, the next one may.
+  { quietly docker service rollback --detach "${stack}_$1" && wait_for_update "$1"; } || true
+}
+
+# Waits until the quorum can spare each running manager of a service.
+wait_for_spare() {
+  local running names said had_leader='' began=$SECONDS
+  running=$(running_in "$1" 2>&1) || { [[ $running == *'no such service'* ]] || refuse "$running"; return; }
+  [[ -n $running ]] || return 0
+  mapfile -t names < <(cut -d ' ' -f 1 <<<"$running")
+  until said=$(can_restart "${names[@]}" 2>&1); do
+    [[ -n $had_leader ]] || in_parallel "$running" lacks_leader || had_leader=yes
+    if ((SECONDS - began >= ${TELEGRAPH_PATIENCE:-120})); then
+      # Managers that had no leader in all this time are part of no quorum, and the change may be the remedy.
+      [[ -n $had_leader ]] || return 0
+      explain >&2
+      refuse "$1 was left alone, because the quorum cannot spare a voter (${said#no: })." \
+        "Bring the others back, or accept an outage with up.sh --force" || return
+    fi
+    sleep 1
+  done
+}
+
+can_restart() {
+  local said code=0
+  said=$(manager member can-restart "$@" 2>&1) || code=$?
+  # Managers before 0.1.2 lack that command.
+  if ((code == 2)); then
+    said=$(manager status | grep '^voters') || true
+    [[ ! $said =~ all\ answer|[0-9]\ of\ them\ may\ fail ]] || code=0
+  fi
+  echo "$said"
+  return "$code"
+}
+
+# Waits until a service has settled, and fails as soon as it will not. Only time without progress counts.
+wait_for_update() {
+  local earlier tasks last='' began=$SECONDS
+  earlier=$(docker service ps --format '{{.ID}}' "${stack}_$1")
+  # The first pause lets Swarm begin.
+  while sleep 1; do
+    ! has_settled "$1" || return 0
+    tasks=$(docker service ps --format '{{.ID}} {{.CurrentState}}' "${stack}_$1" | cut -d ' ' -f 1,2) || true
+    # A manager may take long to load its accounts. The health check limits that.
+    [[ $tasks == "$last" && $tasks != *Starting* ]] || began=$SECONDS
+    last=$tasks
+    [[ $(service_field "$1" '{{with .UpdateStatus}}{{.State}}{{end}}') != *paused ]] || break
+    (($(grep -vF "${earlier:-none}" <<<"$tasks" | grep -cE 'Failed|Rejected|Complete') < 3)) || break
+    ((SECONDS - began < ${TELEGRAPH_PATIENCE:-120})) || break
+    sleep 1
+  done
+  docker service ps --no-trunc --format '{{.Name}} on {{.Node}}: {{.CurrentState}} {{.Error}}' "${stack}_$1" >&2
+  timeout 10 docker service logs --tail 3 "${stack}_$1" >&2 || true
+  refuse "$1 does not start, and the rollout has stopped there. Correct the cause or name the earlier TELEGRAPH_TAG," \
+    "and repeat the command"
+}

@@ -1,0 +1,97 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2154 # The variables are those of common.sh.
+# Part of common.sh: the stack's settings. The Swarm keeps them, so that they outlive any one host.
+
+setting_names=(
+  TELEGRAPH_{MAX_ROUND_TRIP,DEAD_AFTER,MEMORY,BACKUPS,BACKUP_EVERY,WAIT_FOR_RESTORE,PUBLIC_PORT}
+  TELEGRAPH_{RELAY_ADDRESS,VOTERS,CLIENT_ADDRESSES,REGISTRATION,STACK_FILE}
+)
+
+# Prints the versions of a record, the newest last. A config of Swarm cannot be changed.
+versions_of() { docker config ls --filter "label=org.telegraph.record=$stack-$1" --format '{{.Name}}' | sort -V; }
+
+# Prints a record, or nothing if there is none.
+recall() {
+  local versions
+  versions=$(set -o pipefail && versions_of "$1") || return
+  [[ -z $versions ]] || docker config inspect --format '{{printf "%s" .Spec.Data}}' "${versions##*$'\n'}"
+}
+
+# Keeps a public text in the Swarm until the stack is removed: `remember RECORD TEXT`.
+remember() {
+  local old
+  [[ $(recall "$1") != "$2" ]] || return 0
+  old=$(versions_of "$1")
+  docker config create --label "${of_stack#label=}" --label "org.telegraph.record=$stack-$1" \
+    "$stack-$1-$((${old##*-} + 1))" - <<<"$2" >/dev/null &&
+    xargs --no-run-if-empty docker config rm <<<"$old" >/dev/null
+}
+
+forget() { versions_of "$1" | xargs --no-run-if-empty docker config rm >/dev/null; }
+
+# Prints the stack's settings as NAME=VALUE. The files serve once the Swarm or the stack is gone.
+settings() {
+  local kept='' file
+  if manages_swarm; then kept=$(recall settings) || return; fi
+  if [[ -n $kept ]]; then
+    echo "$kept"
+  elif compgen -G "$created/settings/*" >/dev/null; then
+    for file in "$created"/settings/*; do echo "${file##*/}=$(<"$file")"; done
+  elif has_stack; then
+    settings_of_services
+  fi
+}
+
+# Reads the settings of a stack that an earlier release has deployed from another host.
+settings_of_services() {
+  local service
+  service=$(voter_services | sed -n 1p)
+  variables_of "$service" | sed 's/_BOOTSTRAP_EXPECT=/_VOTERS=/; s/_RELAYS=/_RELAY_ADDRESS=/' |
+    grep -Ff <(printf '%s=\n' "${setting_names[@]}")
+  template_of "$service" '{{with .Resources.Limits}}TELEGRAPH_MEMORY={{.MemoryBytes}}{{end}}'
+  backups_mount | sed -n 's/^type=bind,"source=\(.*\)".*/TELEGRAPH_BACKUPS=\1/p'
+  if services | grep '^public [1-9]' >/dev/null; then
+    service_field public '{{range .Spec.EndpointSpec.Ports}}TELEGRAPH_PUBLIC_PORT={{.PublishedPort}}{{end}}'
+  fi
+}
+
+# Gives each variable of the stack files that is not set its last value. An upgrade would otherwise
+# undo it. An empty one stands for the default.
+recall_settings() {
+  local kept name value
+  kept=$(settings) || return
+  while IFS='=' read -r name value; do
+    [[ " ${setting_names[*]} " != *" $name "* || -v $name ]] || export "$name=$value"
+  done <<<"$kept"
+  if value=$(docker network inspect --format '{{(index .IPAM.Config 0).Subnet}}' "$stack" 2>/dev/null); then
+    export TELEGRAPH_SUBNET=$value
+  fi
+}
+
+save_settings() {
+  local name all=()
+  mkdir -p "$created/settings"
+  for name in "${setting_names[@]}"; do
+    [[ -v $name ]] || continue
+    echo "${!name}" >"$created/settings/$name"
+    all+=("$name=${!name}")
+  done
+  remember settings "$(printf '%s\n' "${all[@]}")"
+}
+
+# Prints the stack file of the last `up.sh`, or else the one that has the stack's services.
+last_stack_file() {
+  case ${TELEGRAPH_STACK_FILE:-}:$(voter_services 2>/dev/null) in
+    /*) echo "$TELEGRAPH_STACK_FILE" ;;
+    :*manager-c*) echo "$deploy/stack-three-zones.yml" ;;
+    :*manager-b*) echo "$deploy/stack.yml" ;;
+    *) echo "$deploy/${TELEGRAPH_STACK_FILE:-stack-single.yml}" ;;
+  esac
+}
+
+# Prints the mode of registration that the managers were given, if any. The published ones count most.
+given_registration() {
+  local service
+  for service in $(services | awk '/^(manager|public)/ { print $1 }'); do variables_of "$service"; done |
+    sed -n 's/^TELEGRAPH_REGISTRATION=//p' | tail -n 1
+}
