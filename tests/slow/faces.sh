@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the pages in Chromium. Screenshots stay in target/tmp/screenshots.
+# Tests the pages in Chromium, and push notifications in Firefox. Screenshots stay in target/tmp/screenshots.
 #   faces.sh [FILTER]   the tests
 #   faces.sh speed      the times with 100,000 messages
 set -euo pipefail
@@ -13,8 +13,8 @@ fi
 
 # The remote web UI is tested behind both proxies.
 PATH=$PATH:/usr/sbin
-type caddy nginx openssl >/dev/null 2>&1 || { apt-get update -qq &&
-  apt-get install -y -qq --no-install-recommends caddy nginx openssl >/dev/null; }
+type caddy nginx openssl firefox-esr >/dev/null 2>&1 || { apt-get update -qq &&
+  apt-get install -y -qq --no-install-recommends caddy nginx openssl firefox-esr >/dev/null; }
 
 # Debian has no axe-core. This package carries version 4.12.1; only that script is used.
 python3 -m pip --version >/dev/null || apt-get install -y -qq python3-pip || true

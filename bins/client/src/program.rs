@@ -43,6 +43,7 @@ use telegraph_sdk::options::Options;
 use telegraph_sdk::password::Password;
 use telegraph_sdk::profile::Profile;
 
+use crate::cli::remote::PREVIEW_ARGUMENT;
 use crate::cli::safekeeping::{Deletion, Safekeeping};
 use crate::cli::staying::{OnlineSettings, RunSettings};
 use crate::cli::{Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction};
@@ -83,6 +84,9 @@ async fn dispatch_and_report(version: &'static str) -> ExitCode {
 }
 
 async fn dispatch(version: &'static str) -> Result<u8, CommandError> {
+    if std::env::args_os().skip(1).eq([PREVIEW_ARGUMENT]) {
+        return telegraph_page::write_preview().await.map(|()| 0);
+    }
     let (Arguments { global, command }, settings) = Arguments::read(version)?;
     let is_covered = matches!(command, Command::Chat { .. }) && io::stderr().is_terminal();
     telemetry::start(if is_covered { "off" } else { &global.log });
@@ -107,8 +111,12 @@ async fn dispatch(version: &'static str) -> Result<u8, CommandError> {
             return access::restore(global, options, it).await;
         }
         Command::Web { link, page, online } => {
+            for flag in page.remote.ignored(&settings) {
+                output::note(&t!("remote-flag-ignored", flag));
+            }
             return faces::page(global, staying(options, online)?, &link, page, online).await;
         }
+        Command::Browsers { action } => browsers::run(options, action, global.json).await?,
         _ if !Profile::has_account(&options.profile) => return Err(ClientError::NoAccount.into()),
         Command::Run(settings) => return Box::pin(stay_online(global, options, settings)).await,
         Command::Chat { screen, run } => {
@@ -120,7 +128,6 @@ async fn dispatch(version: &'static str) -> Result<u8, CommandError> {
             };
             return faces::screen(global, &profile, client, screen, run).await;
         }
-        Command::Browsers { action } => browsers::run(&options.profile, action, global.json)?,
         Command::Events { after } => return print_events(&options.profile, after).await,
         other => return execute(global, options, other).await,
     };
@@ -210,6 +217,12 @@ async fn execute(global: &Global, options: Options, command: Command) -> Result<
             .await
             .and_then(|it| it.print(global.json).map(|()| it.exit_code()))
     };
+    if let (Request::Passwd(_), Ok(_), Some(file)) = (&request, &outcome, &global.password_file)
+        && file.is_file()
+        && !global.json
+    {
+        output::note(&t!("password-file-outdated", path = file.display()));
+    }
     executor.finish().await?;
     outcome
 }

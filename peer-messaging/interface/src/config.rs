@@ -65,8 +65,12 @@ impl ConfigFile {
             };
             let alone =
                 Command::new("").arg(Arg::new("it").value_parser(flag.get_value_parser().clone()));
-            if telegraph_input::any_case(alone).try_get_matches_from(["", "--", value]).is_err() {
-                return Err(CommandError::usage(phrase!("error-config-value", path, key, value)));
+            let parsed = telegraph_input::any_case(alone).try_get_matches_from(["", "--", value]);
+            if let Err(error) = parsed {
+                let why = std::error::Error::source(&error).map(|it| format!(": {it}"));
+                let why = why.unwrap_or_default();
+                let mistake = phrase!("error-config-value", path, key, value, why);
+                return Err(CommandError::usage(mistake));
             }
         }
         Ok(self.set_defaults(command))

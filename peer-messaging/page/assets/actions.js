@@ -8,10 +8,11 @@ import { bodyOf, openDialog, showDialog } from './dialog.js';
 import { closeDialog, coalesce, fetchPart, report, say, signal, unmarkField } from './display.js';
 import * as emoji from './emoji.js';
 import * as timeline from './history.js';
-import { pair, unlock } from './pairing.js';
+import { changePassword, pair, pairAnother, unlock } from './pairing.js';
 import { patchById } from './patch.js';
 import { play } from './player.js';
 import { answerOffer } from './preferences.js';
+import * as push from './push.js';
 import { $, $$, Disconnected, call, isRemote, isTouched } from './session.js';
 
 /** Number of the message below which the search shows its hits. */
@@ -25,6 +26,8 @@ function messageOf(control) {
 
 export async function showRoot(way) {
   $('#root').replaceChildren(await fetchPart('root', { way }));
+  // A phone's keyboard would push a recovery code out of sight.
+  if (isTouched() && $('#code')) return;
   $('.card > form input:not([readonly])')?.focus();
 }
 
@@ -99,6 +102,10 @@ const actions = {
   comeBack,
   pair,
   unlock,
+  pairAnother,
+  changePassword,
+  startPush: push.start,
+  stopPush: push.stop,
   play,
   quitNow: () => call('quit', {}).catch(() => {}).then(() => signal('unattended')),
   reply: (it) => messageOf(it) && composer.begin('reply', messageOf(it)),
@@ -116,7 +123,7 @@ const actions = {
     return question?.firstChild ? openDialog('quit', question) : actions.quitNow();
   },
   back() {
-    if (history.state?.isChatting) history.back();
+    if (history.state?.isInside) history.back();
     $('#app').classList.remove('chatting');
     ($('[aria-current]') ?? $('nav button')).focus();
   },
@@ -129,7 +136,14 @@ const actions = {
     const src = await timeline.loadPicture($('img', button));
     if (!src) return;
     await showAbout('enlarge', button);
-    $('#large').src = src;
+    const large = Object.assign($('#large'), { src });
+    if (!isRemote) return;
+    // The preview stands in until the whole picture has come.
+    const response = await call(`picture/${messageOf(button).dataset.at}`);
+    const whole = URL.createObjectURL(await response.blob());
+    if (!large.isConnected) return URL.revokeObjectURL(whole);
+    large.src = whole;
+    $('dialog').addEventListener('close', () => URL.revokeObjectURL(whole), { once: true });
   },
   async erase(form) {
     const { whom } = bodyOf(form);
@@ -193,8 +207,11 @@ export async function perform(name, control) {
   } catch (error) {
     const isAway = error instanceof Disconnected;
     if (isAway && !isRemote && $('#disconnected').hidden) return;
-    const text = isAway ? $('#disconnected').textContent : error.message;
-    say(text, { form: control?.closest('form'), field: error.field, isError: true });
+    const form = control?.closest('form');
+    // A toast would only cover the banner that says the same.
+    if (isAway && !$('#disconnected').hidden && !form && !$('dialog[open]')) return;
+    const text = error.message || $('#disconnected').textContent;
+    say(text, { form, field: error.field, isError: true });
   }
 }
 
@@ -222,6 +239,19 @@ function updateDialog() {
   findAgain().catch(report);
 }
 
+/** Gives a phone's own Back an entry in the history to use up, so that it stays on this page. */
+function addStepBack() {
+  if (isTouched() && !history.state?.isInside) history.pushState({ isInside: true }, '');
+}
+
+/** Closes the dialog, or else leads from the conversation to the list. */
+function onStepBack({ state }) {
+  if (!isTouched() || state || location.hash || !$('#app')) return;
+  if (!$('dialog').open) return $('#app').classList.remove('chatting');
+  closeDialog();
+  if ($('#app.chatting')) history.forward();
+}
+
 export function installActions() {
   addEventListener('click', (it) => activate(it.target.closest('button:is([data-do],[data-post])')));
   addEventListener('submit', (event) => {
@@ -232,13 +262,8 @@ export function installActions() {
   addEventListener('rendered', updateDialog);
   addEventListener('contextmenu', onContextMenu);
   attachments.install();
-  // A phone's own Back leads from a conversation to the list.
-  addEventListener('opened', () => {
-    if (isTouched() && !history.state?.isChatting) history.pushState({ isChatting: true }, '');
-  });
-  addEventListener('popstate', ({ state }) => {
-    if (isTouched() && !state && !location.hash) $('#app')?.classList.remove('chatting');
-  });
+  for (const type of ['opened', 'covered']) addEventListener(type, addStepBack);
+  addEventListener('popstate', onStepBack);
   addEventListener('notified', (event) => go({ whom: event.detail }).catch(report));
   addEventListener('cancel', (event) => event.target.open && closeDialog(), true);
 }

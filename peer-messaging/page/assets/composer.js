@@ -5,7 +5,7 @@ import { closeDialog, coalesce, fetchPart, report, template } from './display.js
 import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { patchChildren } from './patch.js';
-import { $, Disconnected, call, isRemote } from './session.js';
+import { $, Disconnected, call, isRemote, isTouched } from './session.js';
 
 const SAVE_DELAY_MS = 250;
 const RETRY_MS = 1000;
@@ -52,8 +52,14 @@ function render() {
   const { text, edit } = draft();
   const [field, shown] = [$('#text'), edit?.text ?? text];
   if (field.value !== shown) field.value = shown;
-  if (!CSS.supports('field-sizing', 'content')) field.rows = shown.split('\n').length;
+  if (!CSS.supports('field-sizing', 'content')) fitHeight(field);
   renderContext();
+}
+
+function fitHeight(field) {
+  field.style.height = '';
+  const borders = field.offsetHeight - field.clientHeight;
+  if (field.scrollHeight) field.style.height = `${field.scrollHeight + borders}px`;
 }
 
 function renderContext() {
@@ -202,6 +208,7 @@ export function install(records) {
     if (kind === 'message') outbox.push(value);
   }
   outbox.sort((one, other) => one.order - other.order);
+  if (isTouched()) $('#text').enterKeyHint = 'enter';
   $('#text').addEventListener('input', onInput);
   addEventListener('rendered', renderOutbox);
   addEventListener('rendered', renderContext);

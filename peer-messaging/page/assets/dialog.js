@@ -1,6 +1,6 @@
 // The one dialog of the page. It stands in the middle or, as a popup, at what it is about.
 
-import { closeDialog, fetchPart } from './display.js';
+import { closeDialog, fetchPart, signal } from './display.js';
 import { showPreferences } from './preferences.js';
 import { $, $$ } from './session.js';
 
@@ -21,6 +21,7 @@ export function openDialog(name, content, at) {
   anchor = at;
   showPreferences();
   dialog.showModal();
+  signal('covered');
   place();
 }
 

@@ -4,6 +4,8 @@ import { parse } from './patch.js';
 import { $, $$, Disconnected, call, isRemote, pause } from './session.js';
 
 const TOAST_MS = 6000;
+/** Parameters that the program takes as numbers, although attributes hold them as text. */
+const NUMBERS = ['at', 'group', 'tone'];
 
 const { lang } = document.documentElement;
 const locale = navigator.languages.find((it) => RegExp(`^${lang}-[A-Z]{2}$`).test(it)) ?? lang;
@@ -39,9 +41,11 @@ export function wordTimes(root, selector = 'time') {
   }
 }
 
+/** Posts the parameters: in a URL, names and search words would reach the log of a proxy. */
 export async function fetchHtml(path, parameters = {}) {
-  const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value));
-  return (await call(`${path}?${query}`)).text().catch(() => {
+  const given = Object.entries(parameters).filter(([, value]) => value);
+  const typed = given.map(([name, value]) => [name, NUMBERS.includes(name) ? Number(value) : value]);
+  return (await call(path, Object.fromEntries(typed))).text().catch(() => {
     throw new Disconnected();
   });
 }

@@ -6,7 +6,7 @@ import {
   coalesce, fetchPart, formats, markTabStop, report, signal, template, timeOf,
 } from './display.js';
 import { patchById } from './patch.js';
-import { $, $$, call, isTouched } from './session.js';
+import { $, $$, call, isRemote, isTouched } from './session.js';
 
 /** Number of messages from an end of those held at which more are fetched. */
 const MARGIN = 25;
@@ -79,7 +79,8 @@ export function loadPicture({ dataset: { picture: number } }) {
   if (pictures.has(number)) return pictures.get(number).loading;
   const picture = {};
   pictures.set(number, picture);
-  return picture.loading = call(`picture/${number}`).then((it) => it.blob()).then((blob) => {
+  const path = `${isRemote ? 'preview' : 'picture'}/${number}`;
+  return picture.loading = call(path).then((it) => it.blob()).then((blob) => {
     picture.url = URL.createObjectURL(blob);
   }, (error) => {
     if (error.code) picture.isRefused = true;

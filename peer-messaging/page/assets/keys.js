@@ -3,7 +3,7 @@
 
 import { perform } from './actions.js';
 import { markTabStop } from './display.js';
-import { $, $$ } from './session.js';
+import { $, $$, isTouched } from './session.js';
 
 const IS_MAC = navigator.platform.startsWith('Mac');
 
@@ -75,7 +75,9 @@ function effectOf(name, target) {
   if (name === 'delete' && target.matches('.message')) return () => perform('delete', target);
   if (target.id !== 'text') return name === 'escape' && (() => $('#text').focus());
   if (name === 'escape') return () => perform('forget');
-  if (name === 'enter') return () => $('#composer').requestSubmit();
+  // A phone's keyboard has no Shift+Enter, so its Enter begins a line.
+  const sends = name === 'ctrl+enter' || (name === 'enter' && !isTouched());
+  if (sends) return () => $('#composer').requestSubmit();
   if (name === 'arrowup' && !target.value) return () => $$('#messages > .message').at(-1)?.focus();
 }
 

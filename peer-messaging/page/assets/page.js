@@ -9,10 +9,11 @@ import {
 import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { installKeys } from './keys.js';
-import { forgetCredential, hasLink, showPairing } from './pairing.js';
+import * as pairing from './pairing.js';
 import { patchById } from './patch.js';
 import { notify, showOffer } from './preferences.js';
-import { $, $$, call, connect, isRemote, pause } from './session.js';
+import * as push from './push.js';
+import { $, $$, call, connect, isRemote, isTouched, pause, proxyTexts } from './session.js';
 
 const ANNOUNCEMENTS = 10;
 const ANNOUNCEMENT_MS = 5000;
@@ -28,7 +29,7 @@ let isWiped = false;
 async function reload() {
   // Over a network, the old page would stay in sight until the new one has come.
   if (isRemote) $('#root').hidden = true;
-  await journal.settled();
+  await Promise.allSettled([journal.settled(), pairing.changing]);
   location.reload();
 }
 
@@ -83,7 +84,7 @@ function wipe() {
   journal.settled().then(journal.close);
   composer.close();
   if (!isRemote) return;
-  forgetCredential();
+  pairing.forgetCredential();
   call('lock', {}).then(reload, () => {});
 }
 
@@ -120,8 +121,10 @@ async function followLink() {
 
 async function start() {
   await insist(showRoot);
+  pairing.showNotice();
   if (!$('#app')) return;
   showOffer();
+  push.resume().catch(report);
   if (!isRemote) remember().catch(report);
   const records = await journal.open($('#app').dataset.key);
   $('#app').removeAttribute('data-key');
@@ -135,7 +138,9 @@ async function start() {
   setInterval(() => wordTimes(document, '[data-format=countdown]'), 1000);
   isOpen = true;
   call('focus', {}).catch(report);
-  if (!await followLink()) {
+  // An open conversation sends read receipts, and in one column it hides the others' news.
+  const startsAtList = isTouched() || !$('#app > main').checkVisibility();
+  if (!await followLink() && !startsAtList) {
     const newest = () => refreshList().then(() => $('#list .entry')?.dataset.whom);
     const whom = records.get('last') ?? await newest();
     if (whom && !timeline.open.whom) await timeline.show({ whom }).catch(report);
@@ -146,6 +151,7 @@ async function start() {
 function onEvent(event) {
   if (event.arrival) announce(event.arrival);
   else if ('unread' in event) starting.then(() => showUnread(event));
+  else if ('status' in event) starting.then(() => $('#status')?.replaceChildren(event.status));
   else if (!('epoch' in event)) refresh();
   else if (epoch === undefined) starting = start().catch(report);
   else if (epoch !== event.epoch) reload();
@@ -154,9 +160,13 @@ function onEvent(event) {
 }
 
 async function connectRemotely() {
-  addEventListener('hashchange', () => hasLink() && reload());
-  if (!hasLink()) await connect(onEvent, reload);
-  if (hasLink() || $('#needs-link')?.checkVisibility()) await showPairing();
+  addEventListener('hashchange', () => pairing.hasLink() && reload());
+  fetch('/proxy-texts').then(async (it) => Object.assign(proxyTexts, await it.json())).catch(() => {});
+  const hadLink = pairing.hasLink();
+  if (hadLink && await pairing.openLink()) return;
+  // People keep their used link as the way to the page, so the stored pairing comes next.
+  await connect(onEvent, reload);
+  if ($('#needs-link')?.checkVisibility()) await pairing.showPairing(hadLink);
 }
 
 installActions();

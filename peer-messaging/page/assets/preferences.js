@@ -1,6 +1,7 @@
 // Preferences that belong to this browser: appearance, sound and notifications.
 
 import { say, signal } from './display.js';
+import * as push from './push.js';
 import { $, $$, isRemote, isTouched } from './session.js';
 
 const SOUND_INTERVAL_MS = 2000;
@@ -25,8 +26,8 @@ function save(changes) {
   showOffer();
 }
 
-/** Phones show notifications only through a service worker, and this page has none. */
-const canNotify = () => 'Notification' in window && !(isRemote && isTouched());
+/** Phones show only push notifications. A browser that gets those would show each message twice. */
+const canNotify = () => 'Notification' in window && !(isRemote && isTouched()) && !push.isOn();
 
 /** Offers notifications until the user has decided, here or in the settings. */
 export function showOffer() {
@@ -45,6 +46,7 @@ export async function answerOffer(isWanted) {
 export function showPreferences() {
   for (const list of $$('[data-preference]')) list.value = preferences[list.dataset.preference];
   if (!canNotify()) $('label:has([data-preference=notify])')?.remove();
+  push.showSupport();
 }
 
 function ring() {

@@ -1,5 +1,6 @@
 //! State behind the page: closed, open, or locked. A locked page stays online, and shows nothing.
 
+use std::ffi::OsString;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use telegraph_web::remote::RemoteUrl;
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::push::services::PushServices;
 use crate::visitor::Visitor;
 
 /// Interval at which the time of the lock and the end of the session are checked.
@@ -50,7 +52,8 @@ pub struct Settings {
     pub cluster_link: Option<ClusterLink>,
     /// Whether a relay may be used where no direct way works.
     pub uses_relay: bool,
-    /// Whether small pictures of contacts are accepted without asking, within a quota.
+    /// Whether small pictures of contacts are accepted without asking, within a quota. With
+    /// `remote`, this holds for small files of every kind.
     pub fetches_pictures: bool,
     /// Whether nobody watches the program. [`run`](crate::run) then fails if the managers end the
     /// session, instead of waiting for the password.
@@ -69,12 +72,23 @@ pub struct Remote {
     pub listen: SocketAddr,
     /// Whether `listen` may be beyond loopback, because only the proxy can reach it.
     pub is_behind_proxy: bool,
+    /// Services through which a browser may ask to be notified.
+    pub push_services: PushServices,
+    /// Program and arguments of a process that calls [`write_preview`](crate::write_preview). If
+    /// this is empty, as by default, browsers get whole pictures.
+    pub preview_command: Vec<OsString>,
 }
 
 impl Remote {
     /// Returns the settings for a proxy on this machine, which forwards to 127.0.0.1:8200.
     pub fn new(url: RemoteUrl) -> Self {
-        Self { url, listen: (Ipv4Addr::LOCALHOST, 8200).into(), is_behind_proxy: false }
+        Self {
+            url,
+            listen: (Ipv4Addr::LOCALHOST, 8200).into(),
+            is_behind_proxy: false,
+            push_services: PushServices::default(),
+            preview_command: Vec::new(),
+        }
     }
 }
 
@@ -308,7 +322,11 @@ impl App {
             let is_wanted = choices.borrow_and_update().fetches_pictures;
             let fetching = async {
                 if let Some(online) = online.filter(|_| is_wanted) {
-                    Box::pin(automatic::fetch_pictures(online.messenger.clone())).await;
+                    let messenger = online.messenger.clone();
+                    match self.settings.remote {
+                        Some(_) => Box::pin(automatic::fetch_files(messenger)).await,
+                        None => Box::pin(automatic::fetch_pictures(messenger)).await,
+                    }
                 }
                 std::future::pending().await
             };

@@ -5,31 +5,37 @@
 //! server reads it for every request, so these functions work with or without a running client.
 //! They all block.
 
+mod attempts;
+pub(crate) mod record;
+
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
 use raft_core_disk::{Disk as _, RealDisk};
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use telegraph_interface::CommandError;
+use telegraph_interface::archive::backup::check_empty;
 use telegraph_interface::text::escape::on_one_line;
-use telegraph_interface::text::language::phrase;
+use telegraph_interface::text::language::{phrase, t};
+use telegraph_proto::account::Username;
+use telegraph_proto::rest::Secret;
+use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file::failed;
 use telegraph_sdk::profile::Profile;
 use telegraph_sdk::unix_ms;
 use telegraph_web::remote::RemoteUrl;
 
+pub use crate::browsers::record::Browser;
+use crate::browsers::record::Enrolment;
+
 /// Maximum number of browsers and unused links together.
 const MAX_BROWSERS: usize = 16;
 const MAX_NAME_CHARACTERS: usize = 40;
 const LINK_LIFETIME_MS: u64 = 10 * 60_000;
-/// Number of attempts at the password that need no wait. A link has no more than these.
-const FREE_ATTEMPTS: u32 = 5;
-const ATTEMPT_INTERVAL_MS: u64 = 60_000;
-/// Number of failed attempts in a row that revoke a browser.
-const MAX_ATTEMPTS: u32 = 20;
+/// A link that creates an account is sent to somebody who may not be at hand.
+const ENROLMENT_LIFETIME_MS: u64 = 24 * 3_600_000;
 
 type Result<T> = std::result::Result<T, CommandError>;
 
@@ -38,38 +44,6 @@ type Result<T> = std::result::Result<T, CommandError>;
 pub struct Browsers {
     profile: PathBuf,
     folder: PathBuf,
-}
-
-/// Paired browser, or link that waits for one. This is stored as JSON: only add, with defaults.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Browser {
-    /// Name that it was given with its link.
-    pub name: String,
-    /// Account for which it was paired. It has no access to a later one in the same profile.
-    pub username: String,
-    /// False until the link is used.
-    pub paired: bool,
-    /// Time at which the link was made.
-    pub created_unix_ms: u64,
-    /// Time of its last request, to within a minute.
-    pub last_used_unix_ms: Option<u64>,
-    /// Number of attempts to unlock it since the last that succeeded.
-    pub failed_attempts: u32,
-    /// Time of the last attempt; 0 before the first.
-    pub last_attempt_unix_ms: u64,
-    /// Time without input after which it locks, if it has chosen one; 0 for never.
-    pub lock_after_seconds: Option<u32>,
-}
-
-impl Browser {
-    fn has_attempts_left(&self) -> bool {
-        self.failed_attempts < if self.paired { MAX_ATTEMPTS } else { FREE_ATTEMPTS }
-    }
-
-    fn is_called(&self, name: &str) -> bool {
-        self.name.to_lowercase() == name.trim().to_lowercase()
-    }
 }
 
 impl Browsers {
@@ -83,6 +57,16 @@ impl Browsers {
     ///
     /// Fails without an account or a URL, if the name is unfit or taken, or if the list is full.
     pub fn pair(&self, name: &str, url: Option<RemoteUrl>) -> Result<String> {
+        self.pair_by(None, name, url)
+    }
+
+    /// Works like [`Browsers::pair`], on behalf of the browser with the id `parent`.
+    pub(crate) fn pair_by(
+        &self,
+        parent: Option<&str>,
+        name: &str,
+        url: Option<RemoteUrl>,
+    ) -> Result<String> {
         let (name, username) = (name.trim(), self.username().ok_or(ClientError::NoAccount)?);
         if !(1..=MAX_NAME_CHARACTERS).contains(&name.chars().count())
             || name.contains(char::is_control)
@@ -90,14 +74,13 @@ impl Browsers {
         {
             return Err(CommandError::usage(phrase!("error-browser-name")));
         }
-        let url = url.or_else(|| fs::read_to_string(self.folder.join("url")).ok()?.parse().ok());
-        let url = url.ok_or_else(|| CommandError::usage(phrase!("error-no-remote-url")))?;
+        let url = self.url(url)?;
         let (_lock, mut count) = (self.lock()?, 0);
         for id in self.ids()? {
             match self.get(&id)? {
                 Some(other) if !other.is_called(name) => count += 1,
                 // A key that was never used may have been lost on its way to the browser.
-                Some(other) if other.last_used_unix_ms.is_some() => {
+                Some(other) if other.last_used_unix_ms.is_some() || parent == Some(&id) => {
                     return Err(CommandError::usage(phrase!("error-browser-taken", name)));
                 }
                 _ => self.remove(&id)?,
@@ -106,39 +89,71 @@ impl Browsers {
         if count >= MAX_BROWSERS {
             return Err(CommandError::usage(phrase!("error-browsers-full", count)));
         }
-        let token = self.add(&Browser {
-            name: name.into(),
-            username,
-            paired: false,
-            created_unix_ms: unix_ms(),
-            last_used_unix_ms: None,
-            failed_attempts: 0,
-            last_attempt_unix_ms: 0,
-            lock_after_seconds: None,
-        })?;
-        Ok(format!("{url}/#pair={token}"))
+        let mut link = Browser::link(name, username);
+        if let Some(id) = parent {
+            let parent = self.get(id)?.ok_or_else(not_paired)?;
+            link.paired_by = Some(parent.name);
+            link.ancestors = parent.ancestors;
+            link.ancestors.retain(|it| self.file(it).exists());
+            link.ancestors.push(id.into());
+        }
+        Ok(format!("{url}/#pair={}", self.add(&link)?))
+    }
+
+    /// Returns a secret link with which one browser creates the account of an empty profile, within
+    /// a day. Its user chooses the password, and may change `username`. Earlier links become void.
+    ///
+    /// Fails if the profile has an account or messages, and without a URL.
+    pub fn invite(
+        &self,
+        username: &Username,
+        invitation: &ClusterLink,
+        url: Option<RemoteUrl>,
+    ) -> Result<String> {
+        let url = self.url(url)?;
+        let _lock = self.lock()?;
+        check_empty(&self.profile)?;
+        self.ids()?.iter().try_for_each(|id| self.remove(id))?;
+        let mut link = Browser::link(&t!("browser-first"), username.to_string());
+        let invitation = Secret(invitation.to_string());
+        link.enrolment = Some(Enrolment { invitation, has_begun: false });
+        Ok(format!("{url}/#pair={}", self.add(&link)?))
     }
 
     /// Returns the browsers and the valid links, oldest first. Fails if they cannot be read.
     pub fn list(&self) -> Result<Vec<Browser>> {
-        let mut all = Vec::new();
-        for id in self.ids()? {
-            all.extend(self.get(&id)?);
-        }
-        all.sort_by_key(|it| it.created_unix_ms);
-        Ok(all)
+        Ok(self.all()?.into_iter().map(|(_, it)| it.without_secrets()).collect())
     }
 
-    /// Revokes a browser or link for good. A running server ends its requests within a second.
-    /// Fails if there is none of that name, or if its file cannot be removed.
+    /// Returns the names of the browsers that one has paired, directly or through others. Fails if
+    /// there is none of that name.
+    pub fn paired_through(&self, name: &str) -> Result<Vec<String>> {
+        let all = self.descendants(&self.id_of(name)?)?;
+        Ok(all.into_iter().map(|(_, it)| it.name).collect())
+    }
+
+    /// Revokes a browser or link for good, and the unused links that it has made. A running server
+    /// ends its requests within a second. Fails if there is none of that name, or if its file
+    /// cannot be removed.
     pub fn revoke(&self, name: &str) -> Result<()> {
         let _lock = self.lock()?;
-        for id in self.ids()? {
-            if self.get(&id)?.is_some_and(|it| it.is_called(name)) {
-                return self.remove(&id);
+        self.remove(&self.id_of(name)?)
+    }
+
+    /// Works like [`Browsers::revoke`], and also revokes those of [`Browsers::paired_through`],
+    /// except the one called `spared`. Returns the names of all that it has revoked.
+    pub fn revoke_with_paired(&self, name: &str, spared: Option<&str>) -> Result<Vec<String>> {
+        let _lock = self.lock()?;
+        let id = self.id_of(name)?;
+        let mut names = vec![name.to_owned()];
+        for (id, browser) in self.descendants(&id)? {
+            if !spared.is_some_and(|it| browser.is_called(it)) {
+                self.remove(&id)?;
+                names.push(browser.name);
             }
         }
-        Err(CommandError::usage(phrase!("error-unknown-browser", name = on_one_line(name))))
+        // This one is last, so that an interrupted call can be repeated.
+        self.remove(&id).map(|()| names)
     }
 
     /// Revokes every browser and link. Fails if a file cannot be removed.
@@ -160,10 +175,49 @@ impl Browsers {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             read => read.map_err(failed(&file))?,
         };
-        Ok(serde_json::from_slice(&bytes).ok().filter(|it: &Browser| {
-            let is_fresh = unix_ms().abs_diff(it.created_unix_ms) < LINK_LIFETIME_MS;
-            (it.paired || is_fresh) && self.username().as_ref() == Some(&it.username)
-        }))
+        Ok(serde_json::from_slice(&bytes).ok().filter(|it| self.is_valid(it)))
+    }
+
+    fn is_valid(&self, browser: &Browser) -> bool {
+        let age_ms = unix_ms().abs_diff(browser.created_unix_ms);
+        let is_of_account = || self.username().as_ref() == Some(&browser.username);
+        if let Some(enrolment) = &browser.enrolment {
+            return age_ms < ENROLMENT_LIFETIME_MS
+                && (check_empty(&self.profile).is_ok()
+                    || (enrolment.has_begun && is_of_account()));
+        }
+        let has_maker = || browser.ancestors.last().is_none_or(|it| self.file(it).exists());
+        (browser.paired || (age_ms < LINK_LIFETIME_MS && has_maker())) && is_of_account()
+    }
+
+    /// Returns the browsers and the valid links with their ids, oldest first.
+    pub(crate) fn all(&self) -> Result<Vec<(String, Browser)>> {
+        let mut all = Vec::new();
+        for id in self.ids()? {
+            all.extend(self.get(&id)?.map(|it| (id, it)));
+        }
+        all.sort_by_key(|(_, it)| it.created_unix_ms);
+        Ok(all)
+    }
+
+    /// Returns the private key by which push services know this client. `create` makes the first,
+    /// or the successor of one that `parse` refuses.
+    pub(crate) fn push_key<K>(
+        &self,
+        parse: impl Fn(&[u8]) -> Result<K>,
+        create: impl FnOnce() -> Result<Vec<u8>>,
+    ) -> Result<K> {
+        let _lock = self.lock()?;
+        let file = self.folder.join("push-key");
+        let stored = match fs::read(&file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            read => read.map_err(failed(&file))?,
+        };
+        parse(&stored).or_else(|_| {
+            let new = create()?;
+            raft_core_disk::replace(&RealDisk, &file, &new).map_err(failed(&file))?;
+            parse(&new)
+        })
     }
 
     /// Changes a browser, unless it was revoked.
@@ -173,45 +227,27 @@ impl Browsers {
         self.write(id, &browser)
     }
 
-    /// Counts an attempt as failed before it is made, so that no crash or full disk grants more.
-    pub(crate) fn begin_attempt(&self, id: &str) -> Result<()> {
-        self.revoke_if_exhausted(id)?;
-        let ((_lock, mut browser), now) = (self.take(id)?, unix_ms());
-        let wait_ms =
-            ATTEMPT_INTERVAL_MS.saturating_sub(now.abs_diff(browser.last_attempt_unix_ms));
-        if browser.failed_attempts >= FREE_ATTEMPTS && wait_ms > 0 {
-            let seconds = wait_ms.div_ceil(1000);
-            return Err(CommandError::usage(phrase!("error-browser-wait", seconds)));
-        }
-        browser.failed_attempts += 1;
-        browser.last_attempt_unix_ms = now;
-        self.write(id, &browser)
+    fn url(&self, given: Option<RemoteUrl>) -> Result<RemoteUrl> {
+        let url = given.or_else(|| fs::read_to_string(self.folder.join("url")).ok()?.parse().ok());
+        url.ok_or_else(|| CommandError::usage(phrase!("error-no-remote-url")))
     }
 
-    /// Takes back an attempt that has failed for another reason than its password.
-    pub(crate) fn refund_attempt(&self, id: &str) -> Result<()> {
-        self.update(id, |it| it.failed_attempts = it.failed_attempts.saturating_sub(1))
+    fn id_of(&self, name: &str) -> Result<String> {
+        let found = self.all()?.into_iter().find(|(_, it)| it.is_called(name));
+        let name = on_one_line(name);
+        found
+            .map(|(id, _)| id)
+            .ok_or_else(|| CommandError::usage(phrase!("error-unknown-browser", name)))
     }
 
-    pub(crate) fn revoke_if_exhausted(&self, id: &str) -> Result<()> {
-        let (_lock, browser) = self.take(id)?;
-        if browser.has_attempts_left() { Ok(()) } else { self.remove(id) }
-    }
-
-    /// Records the right password. This uses up a link, and then returns the new browser's key.
-    pub(crate) fn accept_attempt(&self, id: &str) -> Result<Option<String>> {
-        let (_lock, mut browser) = self.take(id)?;
-        browser.failed_attempts = 0;
-        if browser.paired {
-            return self.write(id, &browser).map(|()| None);
-        }
-        self.remove(id)?;
-        self.add(&Browser { paired: true, ..browser }).map(Some)
+    fn descendants(&self, id: &str) -> Result<Vec<(String, Browser)>> {
+        let mut all = self.all()?;
+        all.retain(|(_, it)| it.paired && it.ancestors.iter().any(|ancestor| ancestor == id));
+        Ok(all)
     }
 
     fn take(&self, id: &str) -> Result<(File, Browser)> {
-        let revoked = || CommandError::usage(phrase!("error-not-paired"));
-        Ok((self.lock()?, self.get(id)?.ok_or_else(revoked)?))
+        Ok((self.lock()?, self.get(id)?.ok_or_else(not_paired)?))
     }
 
     /// Excludes other writers, so that no update brings a revoked browser back.
@@ -262,6 +298,10 @@ impl Browsers {
         let (browsers, id) = (self.clone(), id.to_owned());
         telegraph_sdk::local_file::blocking(move || Ok(work(&browsers, &id))).await?
     }
+}
+
+fn not_paired() -> CommandError {
+    CommandError::usage(phrase!("error-not-paired"))
 }
 
 /// Returns 128 random bits.

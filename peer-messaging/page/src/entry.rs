@@ -45,6 +45,9 @@ pub(super) struct Form {
     invitation: Option<Secret>,
     manager: Option<String>,
     fingerprint: Option<String>,
+    /// Whether a remote browser has sent it, for which the local page must not open.
+    #[serde(skip)]
+    is_remote: bool,
 }
 
 /// Last group of the recovery code.
@@ -72,6 +75,28 @@ pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -
         Some(link) => Failure(explain(link, &error)),
         None => error.into(),
     })
+}
+
+/// Creates the account for a remote browser, and goes online.
+pub(super) async fn register_remotely(
+    app: &App,
+    username: String,
+    password: Secret,
+    link: &ClusterLink,
+) -> Result<(), ClientError> {
+    let form = Form {
+        way: Way::Register,
+        username,
+        password,
+        code: None,
+        new_key: false,
+        invitation: None,
+        manager: None,
+        fingerprint: None,
+        is_remote: true,
+    };
+    app.set_invitation(Some(link.clone()));
+    Box::pin(take_way(app, form, Some(link))).await
 }
 
 async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(), ClientError> {
@@ -127,7 +152,7 @@ async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(
     }
 
     app.leave().await?;
-    app.go_online(client).await?;
+    app.start(client, form.is_remote).await?;
     app.notify((form.way == Way::Recover && form.new_key).then(|| phrase!("recovered-new-key")));
     app.notify(is_new_device.then(|| match form.way {
         Way::Recover => phrase!("recovered-empty"),
@@ -158,6 +183,11 @@ pub(super) async fn start(
         }
         // The end of the session may have come with a new password.
         Err(ClientError::WrongPassword) if !client.whoami().await?.logged_in => {}
+        // The stored password of a host may have been updated while it was not running.
+        Err(ClientError::WrongPassword) if app.settings.remote.is_some() => {
+            client.login(None, password).await.map_err(|_| ClientError::WrongPassword)?;
+            return app.start(client, is_locked).await;
+        }
         Err(ClientError::NotLoggedIn | ClientError::Managers(ManagerError::SessionEnded(_))) => {}
         outcome => return outcome,
     }
@@ -181,8 +211,18 @@ async fn resume(
     is_locked: bool,
 ) -> Result<(), ClientError> {
     client.unlock(password).await?;
-    let notice = client.take_back(password).await?.map(|why| phrase!("ui-taken-back", why));
-    app.start(client.clone(), is_locked).await.map(|()| app.notify(notice))
+    let resuming = async {
+        let notice = client.take_back(password).await?.map(|why| phrase!("ui-taken-back", why));
+        if client.managers().end_reason().is_some() {
+            return Err(ClientError::NotLoggedIn);
+        }
+        app.start(client.clone(), is_locked).await.map(|()| app.notify(notice))
+    };
+    let outcome = resuming.await;
+    if let Err(error) = &outcome {
+        client.save_session_end(&error.to_string()).await?;
+    }
+    outcome
 }
 
 pub(super) async fn confirm_code(

@@ -38,11 +38,14 @@ impl IntoResponse for Failure {
     }
 }
 
-/// Narrows the failed proof of a manager down to the mistake in the form, if it is one.
+/// Narrows an error down to the mistake in the form, or to the advice for a remote browser.
 fn precise(phrase: &Phrase) -> Phrase {
     let code = match phrase.arguments.get("reason") {
         Some(reason) if reason == OTHER_AUTHORITY => "error-other-authority",
         Some(reason) if reason.ends_with(RIGHT_PORT) => "error-other-port",
+        _ if phrase.code == "error-wrong-password" && phrase.arguments.contains_key("url") => {
+            "error-wrong-remotely"
+        }
         _ => &phrase.code,
     };
     Phrase { code: code.to_owned(), ..phrase.clone() }

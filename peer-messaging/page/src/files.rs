@@ -94,14 +94,14 @@ async fn without_location(
 }
 
 /// Answers with a file whose own bytes, not only its offer, say that a browser can show it.
-pub(super) async fn picture(Open(online): Open, number: extract::Path<u64>) -> Outcome<Response> {
+pub(super) async fn picture(Open(online): Open, number: extract::Path<u64>) -> Outcome<Vec<u8>> {
     let (_, content) = online.messenger.open_file(*number)?;
     let bytes = blocking(move || {
         let mut bytes = Vec::new();
         content.take(MAX_PICTURE_BYTES).read_to_end(&mut bytes).map_err(FileError::Io)?;
         is_displayable(&bytes).then_some(bytes).ok_or(ClientError::NotAPicture)
     });
-    Ok(bytes.await?.into_response())
+    Ok(bytes.await?)
 }
 
 pub(super) async fn download(Open(online): Open, number: extract::Path<u64>) -> Outcome<Response> {

@@ -23,6 +23,7 @@ mod failure;
 mod files;
 mod hosting;
 mod invitation;
+mod push;
 mod remote;
 mod routes;
 mod server;
@@ -36,6 +37,7 @@ use std::time::Duration;
 
 use raft_core_disk::{Disk as _, RealDisk};
 pub use telegraph_interface::CommandError;
+use telegraph_interface::commands::files::automatic::count_unfetched;
 use telegraph_interface::opening;
 use telegraph_interface::socket::control;
 use telegraph_interface::text::language::phrase;
@@ -49,6 +51,8 @@ use crate::app::App;
 pub use crate::app::{Remote, Settings};
 use crate::hosting::End;
 pub use crate::hosting::host;
+pub use crate::push::services::{InvalidPushServices, PushServices};
+pub use crate::remote::preview::write_preview;
 pub use crate::server::Event;
 
 /// Time that a browser has to start. The call must end even if none does; the link is reported.
@@ -150,12 +154,7 @@ async fn follow_profile(
                 () = Box::pin(remote::serve(remote, &app)) => End::Quit,
                 () = hosting::appears(&app), if settings.remote.is_none() => End::Moved,
             };
-            if let Some(online) = app.current().online
-                && let Ok(all) = online.conversations().await
-                && let count @ 1.. = all.iter().map(|it| it.pending).sum::<u64>()
-            {
-                report(Event::Undelivered(count));
-            }
+            report_unfinished(&app, &report).await;
             app.close().await?;
             if let Some(why) = app.current().ending.filter(|_| settings.is_unattended) {
                 return Err(CommandError::new(AUTHENTICATION, phrase!("error-offline", why)));
@@ -166,6 +165,18 @@ async fn follow_profile(
             (options, settings) = (app.options.lock().await.clone(), app.present_settings());
         }
         (is_first, settings.opens_browser, settings.cluster_link) = (false, false, None);
+    }
+}
+
+/// Reports what is held up when the client goes offline.
+async fn report_unfinished(app: &App, report: impl Fn(Event)) {
+    let Some(online) = app.current().online else { return };
+    let all = online.conversations().await.unwrap_or_default();
+    if let count @ 1.. = all.iter().map(|it| it.pending).sum::<u64>() {
+        report(Event::Undelivered(count));
+    }
+    if let Ok(count @ 1..) = count_unfetched(&online.messenger).await {
+        report(Event::Unfetched(count));
     }
 }
 

@@ -3,12 +3,17 @@
 //! `policy.rs` lists what they may do, and admits each request. The handlers here take the place of
 //! local ones that would act on the host's page, or show its secrets.
 
+mod account;
+mod attempt;
+mod notifier;
 mod policy;
+pub(crate) mod preview;
+mod ringing;
 mod unlocking;
 
 use std::sync::Arc;
 
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
@@ -28,9 +33,11 @@ use tokio::sync::mpsc;
 use crate::app::{App, Open, Remote, Settings};
 use crate::browsers::Browsers;
 use crate::failure::{Failure, Outcome};
+use crate::remote::notifier::Notifier;
+use crate::remote::preview::Previews;
 use crate::server::{self, Event};
 use crate::visitor::{Visitor, Visitors};
-use crate::{files, routes, view};
+use crate::{entry, files, routes, view};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -62,7 +69,9 @@ pub(super) async fn listen(
 
 /// Never returns.
 pub(super) async fn serve(server: Option<RemoteServer>, app: &Arc<App>) {
-    let Some(server) = server else { return std::future::pending().await };
+    let Some((server, remote)) = server.zip(app.settings.remote.as_ref()) else {
+        return std::future::pending().await;
+    };
     // A host whose own page never locks has not decided that for a phone.
     let lock_after = Some(app.settings.lock_after).filter(|it| !it.is_zero());
     let lock_after = lock_after.unwrap_or(Settings::default().lock_after);
@@ -72,29 +81,42 @@ pub(super) async fn serve(server: Option<RemoteServer>, app: &Arc<App>) {
         disconnected: t!("ui-remote-disconnected"),
         ..server::document()
     };
-    let site = Site { document, assets: server::ASSETS, api: router(app.clone()) };
-    let public = Router::new().route("/pairing", get(async || view::remote::pairing()));
+    let notifier = Notifier::new(Browsers::of(&app.profile), remote.clone());
+    let previews = Previews::new(remote.preview_command.clone());
+    let api = router(app.clone()).layer(Extension(notifier.clone())).layer(Extension(previews));
+    let site = Site { document, assets: server::ASSETS, api };
+    let public = Router::new()
+        .route("/pairing", get(async || view::remote::pairing()))
+        .route("/proxy-texts", get(async || Json(view::remote::proxy_texts())));
     let known = visitors.clone();
     let serving = server.serve(site, public, move |head| policy::admit(&known, head));
-    tokio::join!(serving, visitors.supervise());
+    tokio::join!(serving, visitors.supervise(), ringing::watch(app, &notifier));
 }
 
 /// Returns all routes that exist for remote browsers. A new local route is not among them.
 fn router(app: Arc<App>) -> Router {
     Router::new()
         .route("/unlock", post(unlocking::unlock))
+        .route("/link", get(unlocking::form))
         .route("/events", get(events))
-        .route("/root", get(root))
-        .route("/list", get(view::list))
-        .route("/conversation", get(view::conversation))
-        .route("/dialog/{name}", get(dialog))
+        .route("/root", get(root).post(root))
+        .route("/list", get(view::list).post(view::list))
+        .route("/conversation", get(view::conversation).post(view::conversation))
+        .route("/dialog/{name}", get(dialog).post(dialog))
         .route("/file/{number}", get(files::download))
         .route("/picture/{number}", get(files::picture))
+        .route("/preview/{number}", get(preview::serve))
         .route("/file", post(files::send))
         .route("/request", post(request))
         .route("/begin", post(routes::begin))
         .route("/decline", post(routes::decline))
         .route("/revoke-browser", post(routes::revoke_browser))
+        .route("/pair-browser", post(account::pair_browser))
+        .route("/password", post(account::change_password))
+        .route("/confirm-code", post(entry::confirm_code))
+        .route("/push", post(notifier::state))
+        .route("/subscribe", post(notifier::subscribe))
+        .route("/unsubscribe", post(notifier::unsubscribe))
         .route("/settings", post(save_settings))
         .route("/focus", post(focus))
         .route("/survey", post(async |Open(it)| it.survey().await))
@@ -106,8 +128,8 @@ fn router(app: Arc<App>) -> Router {
 
 async fn root(State(app): State<Arc<App>>, visitor: Extension<Visitor>) -> Outcome<Markup> {
     Ok(match visitor.open() {
-        Some(it) => view::frame::render(&it.client, visitor.lock_after().as_millis()).await?,
-        None => view::remote::locked(app.current().online.is_some()),
+        Some(it) => view::open(&app, &it, visitor.lock_after().as_millis()).await?,
+        None => view::remote::locked(&app.current()),
     })
 }
 
@@ -116,10 +138,10 @@ async fn dialog(
     visitor: Extension<Visitor>,
     open: Open,
     name: Path<String>,
-    parameters: Query<view::Parameters>,
+    parameters: view::Parameters,
 ) -> Response {
     match name.as_str() {
-        "settings" => view::remote::settings(&open.0, visitor.lock_after()).into_response(),
+        "settings" => view::remote::settings(&app, &open.0, &visitor).into_response(),
         "account" => view::remote::browsers(&app, Some(&visitor.browser)).into_response(),
         it if policy::DIALOGS.contains(&it) => {
             Box::pin(view::dialog(app, open, name, parameters)).await.into_response()

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use futures_util::stream;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -24,6 +24,7 @@ use tokio::sync::mpsc;
 use crate::app::{App, Open, Stage};
 use crate::browsers::Browsers;
 use crate::failure::{Failure, Outcome, wording};
+use crate::visitor::Visitor;
 use crate::{bookmark, entry, files, invitation, view};
 
 /// Minimum time between two reports of a change.
@@ -39,10 +40,10 @@ pub(super) struct Focus {
 pub(super) fn router(app: Arc<App>) -> Router {
     Router::new()
         .route("/events", get(events))
-        .route("/root", get(view::root))
-        .route("/list", get(view::list))
-        .route("/conversation", get(view::conversation))
-        .route("/dialog/{name}", get(view::dialog))
+        .route("/root", get(view::root).post(view::root))
+        .route("/list", get(view::list).post(view::list))
+        .route("/conversation", get(view::conversation).post(view::conversation))
+        .route("/dialog/{name}", get(view::dialog).post(view::dialog))
         .route("/file/{number}", get(files::download))
         .route("/picture/{number}", get(files::picture))
         .route("/bookmark", post(bookmark::key))
@@ -120,11 +121,28 @@ async fn quit(State(app): State<Arc<App>>) -> StatusCode {
     StatusCode::OK
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Revocation {
+    whom: String,
+    /// Whether the browsers that it has paired go, too. The one that asks is never among them.
+    #[serde(default)]
+    with_paired: bool,
+}
+
 pub(super) async fn revoke_browser(
     State(app): State<Arc<App>>,
     Open(_): Open,
-    Json(Whom { whom: name }): Json<Whom>,
+    visitor: Option<Extension<Visitor>>,
+    Json(Revocation { whom: name, with_paired }): Json<Revocation>,
 ) -> Outcome<Json<Value>> {
+    if with_paired {
+        let own = visitor.map(|it| it.browser.name.clone());
+        let revoke = move |all: &Browsers, name: &str| all.revoke_with_paired(name, own.as_deref());
+        let names = Browsers::of(&app.profile).run(&name, revoke).await.map_err(Failure)?;
+        let message = t!("browsers-revoked-together", names = names.join(", "));
+        return Ok(Json(json!({ "message": message })));
+    }
     Browsers::of(&app.profile).run(&name, Browsers::revoke).await.map_err(Failure)?;
     Ok(Json(json!({ "message": t!("browser-revoked", name) })))
 }
@@ -134,7 +152,7 @@ pub(super) async fn decline(State(app): State<Arc<App>>, Open(_): Open) {
 }
 
 /// Streams `{epoch}` first and when it changes, `{}` for any other change, and `{arrival}`.
-/// A locked page gets `{unread}` in place of `{}`.
+/// A locked page gets `{unread}` in place of `{}`, and `{status}`: whether messages arrive.
 async fn events(State(app): State<Arc<App>>) -> axum::response::Response {
     let (page, mut queue) = mpsc::channel(1);
     let mut stages = app.stage.subscribe();
@@ -155,6 +173,9 @@ pub(super) async fn follow(
         let (epoch, is_locked) = view(&stage);
         let reporting = async {
             let _ = page.send(json!({ "epoch": epoch })).await;
+            if is_locked {
+                let _ = page.send(json!({ "status": view::remote::status(&stage) })).await;
+            }
             match &stage.online {
                 Some(online) => report(online, is_locked, page).await,
                 None => std::future::pending().await,

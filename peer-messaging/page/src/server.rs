@@ -36,7 +36,9 @@ pub(super) const ASSETS: &[(&str, &str)] = assets!(
     "keys.js",
     "pairing.js",
     "player.js",
-    "preferences.js"
+    "preferences.js",
+    "push.js",
+    "worker.js"
 );
 
 /// News for the user, which the caller of [`run`](crate::run) shows.
@@ -61,6 +63,8 @@ pub enum Event {
     Undelivered(u64),
     /// The password file is of no use, for this reason. The remote web UI waits for the password.
     PasswordRefused(String),
+    /// The client goes offline with this number of recent files that are not fetched yet.
+    Unfetched(usize),
 }
 
 /// Serves until the user quits in the page, or the session of an unattended program is ended.

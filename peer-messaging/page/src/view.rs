@@ -5,7 +5,7 @@ mod account;
 mod contact;
 mod conversation;
 mod emoji;
-pub(super) mod frame;
+mod frame;
 mod gate;
 mod help;
 mod invitation;
@@ -18,7 +18,10 @@ mod widgets;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use axum::extract::{Path, Query, State};
+use axum::Json;
+use axum::extract::{FromRequest, Path, Query, Request, State};
+use axum::http::Method;
+use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use telegraph_interface::opening::recovery::recovery_command;
@@ -34,7 +37,7 @@ use crate::invitation::take_over;
 pub(super) use crate::view::gate::returning;
 pub(super) use crate::view::list::unread;
 
-/// Parameters of any part.
+/// Parameters of any part. The page posts them, because proxies write URLs to their logs.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Parameters {
@@ -55,10 +58,20 @@ pub(super) struct Parameters {
     tone: usize,
 }
 
-pub(super) async fn root(
-    State(app): State<Arc<App>>,
-    Query(it): Query<Parameters>,
-) -> Outcome<Markup> {
+impl<S: Send + Sync> FromRequest<S> for Parameters {
+    type Rejection = Response;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Response> {
+        Ok(match *request.method() {
+            Method::POST => {
+                Json::from_request(request, state).await.map_err(|it| it.into_response())?.0
+            }
+            _ => Query::try_from_uri(request.uri()).map_err(|it| it.into_response())?.0,
+        })
+    }
+}
+
+pub(super) async fn root(State(app): State<Arc<App>>, it: Parameters) -> Outcome<Markup> {
     if let Some(link) = take_over(&app.profile) {
         app.set_invitation(Some(link));
     }
@@ -66,19 +79,24 @@ pub(super) async fn root(
     let Some(online) = stage.open() else {
         return Ok(gate::form(&app, &stage, &*app.options.lock().await, it.way));
     };
+    open(&app, &online, app.lock_after_ms()).await
+}
+
+/// Returns the unlocked page. A new recovery code takes its place until the user confirms it.
+pub(super) async fn open(app: &App, online: &Online, lock_after_ms: u128) -> Outcome<Markup> {
     Ok(match online.client.kept_recovery_code().await? {
         Some(code) => {
             let command = recovery_command(&online.client, None).await;
-            gate::recovery_code(&code, &command, app.lock_after_ms())
+            gate::recovery_code(&code, &command, lock_after_ms)
         }
-        None => frame::render(&online.client, app.lock_after_ms()).await?,
+        None => frame::render(&online.client, lock_after_ms, remote::push_offer(app)).await?,
     })
 }
 
 pub(super) async fn list(
     State(app): State<Arc<App>>,
     Open(online): Open,
-    Query(it): Query<Parameters>,
+    it: Parameters,
 ) -> Outcome<Markup> {
     let (mut all, own) = (online.conversations().await?, online.client.link().await?.username);
     // A conversation that was just begun has nothing yet by which the store would list it.
@@ -98,10 +116,7 @@ pub(super) async fn list(
     })
 }
 
-pub(super) async fn conversation(
-    Open(online): Open,
-    Query(mut it): Query<Parameters>,
-) -> Outcome<Markup> {
+pub(super) async fn conversation(Open(online): Open, mut it: Parameters) -> Outcome<Markup> {
     if let (Some(number), "") = (it.at, &*it.whom) {
         it.whom = online.messenger.message(number).await?.with.to_string();
     }
@@ -115,7 +130,7 @@ pub(super) async fn dialog(
     State(app): State<Arc<App>>,
     Open(online): Open,
     Path(name): Path<String>,
-    Query(it): Query<Parameters>,
+    it: Parameters,
 ) -> Outcome<Markup> {
     let message = || online.messenger.message(it.at.unwrap_or(0));
     Ok(match &*name {
@@ -138,7 +153,7 @@ pub(super) async fn dialog(
         "account" => account::account(&app, &online).await?,
         "sessions" => account::sessions(&online).await?,
         "browsers" => remote::browsers(&app, None)?,
-        "quit" => account::quit(&app, &online.conversations().await?),
+        "quit" => account::quit(&app, &online).await?,
         "help" => help::render(),
         _ => return Err(Failure::of(phrase!("error-usage"))),
     })

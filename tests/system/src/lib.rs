@@ -9,6 +9,7 @@
 pub mod history;
 pub mod managers;
 pub mod network;
+pub mod push;
 pub mod registrar;
 pub mod registration;
 pub mod remote;

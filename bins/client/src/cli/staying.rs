@@ -59,7 +59,8 @@ pub(crate) struct PageSettings {
     #[arg(long, value_name = "DURATION", env = "TELEGRAPH_LOCK_AFTER")]
     #[arg(default_value = "15m", value_parser = parse_duration)]
     pub(crate) lock_after: u32,
-    /// Whether the page accepts small pictures of contacts without asking, within a quota.
+    /// Whether the page accepts small pictures of contacts without asking, within a quota. With
+    /// --remote-url, also other small files.
     #[arg(long, env = "TELEGRAPH_PICTURES", value_name = "on|off")]
     #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     #[arg(action = ArgAction::Set, default_value = "on")]

@@ -158,12 +158,15 @@ pub(super) async fn restore(
 }
 
 /// Completes the options with the managers of a link, if there is one.
-async fn locate(link: Option<&ClusterLink>, options: Options) -> Result<Options, CommandError> {
+pub(super) async fn locate(
+    link: Option<&ClusterLink>,
+    options: Options,
+) -> Result<Options, CommandError> {
     let Some(link) = link else { return Ok(options) };
     Box::pin(link.locate(options)).await.map_err(|error| explain(link, &error))
 }
 
-fn parse_name(text: &str) -> Result<Username, CommandError> {
+pub(super) fn parse_name(text: &str) -> Result<Username, CommandError> {
     Username::parse(telegraph_input::name(text)).map_err(|error| ClientError::Name(error).into())
 }
 

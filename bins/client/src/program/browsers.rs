@@ -1,28 +1,46 @@
-//! `browsers`: pairs, lists and revokes the browsers of the remote web UI.
+//! `browsers`: invites, pairs, lists and revokes the browsers of the remote web UI.
 
-use std::path::Path;
+use std::io::{self, IsTerminal};
 
 use serde_json::json;
 use telegraph_interface::commands::Response;
-use telegraph_interface::text::language::{phrase, t};
+use telegraph_interface::commands::invitation::parse;
+use telegraph_interface::text::language::{Phrase, phrase, t};
 use telegraph_interface::text::time::in_utc;
 use telegraph_interface::{CommandError, output};
 use telegraph_page::browsers::{Browser, Browsers};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::options::Options;
+use telegraph_sdk::profile::Profile;
 
 use crate::cli::remote::BrowsersAction;
+use crate::program::access::{locate, parse_name};
 
 /// Returns the text to print.
-pub(super) fn run(
-    profile: &Path,
+pub(super) async fn run(
+    options: Options,
     action: Option<BrowsersAction>,
     json: bool,
 ) -> Result<String, CommandError> {
-    let browsers = Browsers::of(profile);
+    let browsers = Browsers::of(&options.profile);
+    let pairing = |link: String, advice: String| {
+        let text = format!("{}\n{advice}\n\n{link}", output::qr_code(&link));
+        (json!({ "kind": "pairing", "link": link }), text)
+    };
     let (value, text) = match action.unwrap_or(BrowsersAction::List) {
+        BrowsersAction::Invite { username, invitation, remote_url } => {
+            let username = parse_name(&username)?;
+            let invitation = parse(&invitation)?;
+            // The person who gets the link could do nothing about managers that are not found.
+            locate(Some(&invitation), options).await?;
+            pairing(browsers.invite(&username, &invitation, remote_url)?, t!("enrol-advice"))
+        }
+        _ if !Profile::has_account(&options.profile) && browsers.list()?.is_empty() => {
+            output::note(&t!("profile-is-empty", path = options.profile.display()));
+            return Err(ClientError::NoAccount.into());
+        }
         BrowsersAction::Pair { name, remote_url } => {
-            let link = browsers.pair(&name, remote_url)?;
-            let text = format!("{}\n{}\n\n{link}", output::qr_code(&link), t!("pair-advice"));
-            (json!({ "kind": "pairing", "link": link }), text)
+            pairing(browsers.pair(&name, remote_url)?, t!("pair-advice"))
         }
         BrowsersAction::List => {
             let all = browsers.list()?;
@@ -30,15 +48,40 @@ pub(super) fn run(
             let text = if all.is_empty() { t!("no-browsers") } else { lines.join("\n") };
             (json!({ "kind": "browsers", "browsers": all }), text)
         }
-        BrowsersAction::Revoke { name, .. } => {
+        BrowsersAction::Revoke { name, with_paired, .. } => {
             let done = Response::from(match name {
-                Some(name) => browsers.revoke(&name).map(|()| phrase!("browser-revoked", name))?,
+                Some(name) => revoke(&browsers, &name, with_paired, json)?,
                 None => browsers.revoke_all().map(|()| phrase!("browsers-revoked"))?,
             });
             (json!(done), done.text())
         }
     };
     Ok(if json { value.to_string() } else { text })
+}
+
+fn revoke(
+    browsers: &Browsers,
+    name: &str,
+    with_paired: bool,
+    json: bool,
+) -> Result<Phrase, CommandError> {
+    let names = browsers.paired_through(name)?.join(", ");
+    let may_ask = !names.is_empty() && !json && io::stdin().is_terminal();
+    if with_paired || (may_ask && is_affirmed(&t!("browsers-revoke-too", name, names))) {
+        let names = browsers.revoke_with_paired(name, None)?.join(", ");
+        return Ok(phrase!("browsers-revoked-together", names));
+    }
+    browsers.revoke(name)?;
+    if !names.is_empty() {
+        output::note(&t!("browsers-remain", name, names));
+    }
+    Ok(phrase!("browser-revoked", name))
+}
+
+fn is_affirmed(question: &str) -> bool {
+    output::note(question);
+    let typed = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
+    ["y", "yes", "s", "si", "sí"].iter().any(|word| telegraph_input::is_word(&typed, word))
 }
 
 fn line(browser: &Browser) -> String {
@@ -48,6 +91,12 @@ fn line(browser: &Browser) -> String {
     };
     if let count @ 1.. = browser.failed_attempts {
         state += &format!("; {}", t!("browser-failures", count));
+    }
+    if let count @ 1.. = browser.unchecked_attempts {
+        state += &format!("; {}", t!("browser-unchecked", count));
+    }
+    if let Some(name) = &browser.paired_by {
+        state += &format!("; {}", t!("browser-paired-by", name));
     }
     format!("{:<20} {state}", browser.name)
 }

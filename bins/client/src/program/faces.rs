@@ -51,6 +51,7 @@ pub(super) async fn page(
         Event::Undelivered(count) => {
             output::note(&format!("{} {}", t!("ui-waiting", count), t!("ui-quit-note")));
         }
+        Event::Unfetched(count) => output::note(&t!("ui-unfetched", count)),
         Event::Link(link) => {
             let event = serde_json::json!({ "event": "link", "link": link }).to_string();
             let _ = output::print_text(if global.json { &event } else { &link });

@@ -24,7 +24,7 @@ use crate::text::time::in_utc;
 const FILES: [&str; 6] =
     ["profile.toml", "vault.json", "config.toml", AUTHORITY, "managers.json", "handovers"];
 /// Settings that name something of the old machine.
-const LOCAL_SETTINGS: [&str; 8] = [
+const LOCAL_SETTINGS: [&str; 9] = [
     "ca",
     "proxy",
     "password-file",
@@ -33,6 +33,7 @@ const LOCAL_SETTINGS: [&str; 8] = [
     "remote-url",
     "remote-listen",
     "behind-proxy",
+    "push-services",
 ];
 
 pub(crate) fn write(

@@ -92,6 +92,7 @@ pub fn explain(invitation: &ClusterLink, error: &ClientError) -> CommandError {
             ManagerError::Refused { kind, .. } if kind == "invitation-needed" => {
                 phrase!("error-invitation-used", who)
             }
+            _ if cause.is_proxy_refusal() => phrase!("error-proxy-password"),
             ManagerError::Unavailable(_) => {
                 let proxy = reach::proxy_note().map(|it| format!(" {it}")).unwrap_or_default();
                 phrase!(

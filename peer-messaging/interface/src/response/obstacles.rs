@@ -1,6 +1,7 @@
 //! Warnings about this machine's clock and network, and about the session.
 
 use peer_messaging::Messenger;
+use peer_messaging::reach::Proxy;
 use telegraph_sdk::session::SessionState;
 
 use crate::response::reach::proxy_note;
@@ -8,10 +9,11 @@ use crate::text::language::{Phrase, phrase};
 
 const DAY_MS: u64 = 86_400_000;
 
-/// Returns the warnings about a doubted clock, and about a proxy while a relay does not answer.
+/// Returns the warnings about a doubted clock, and about a proxy that may be in the way.
 pub fn of_machine(messenger: &Messenger) -> Vec<Phrase> {
     let is_relay_down = messenger.homes().iter().any(|it| it.problem.is_some());
     let proxy = proxy_note().filter(|_| is_relay_down).map(|proxy| phrase!("relay-proxy", proxy));
+    let proxy = Proxy::check_password().err().map(|_| phrase!("error-proxy-password")).or(proxy);
     messenger.clock_jump_ms().map(of_clock).into_iter().chain(proxy).collect()
 }
 

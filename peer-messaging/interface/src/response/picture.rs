@@ -1,11 +1,12 @@
-//! Pictures in a terminal. They are decoded in memory, within limits, and only after their
+//! Small copies of pictures. They are decoded in memory, within limits, and only after their
 //! acceptance. The bytes decide the format, never the name.
 
 pub mod location;
 
 use std::io::{BufRead, Cursor, Read, Seek};
 
-use image::{DynamicImage, ImageDecoder, ImageReader, Limits};
+use image::codecs::jpeg::JpegEncoder;
+use image::{DynamicImage, ImageDecoder, ImageReader, Limits, RgbImage};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use telegraph_sdk::error::ClientError;
@@ -20,6 +21,9 @@ const MAX_DECODED_BYTES: u64 = 256 << 20;
 const MAX_PIXELS: u64 = 52_000_000;
 /// Maximum size of a thumbnail in pixels. A character shows two, one above the other.
 const THUMBNAIL: (u32, u32) = (72, 48);
+/// Maximum size of a preview: the web UI's room for a picture, at two pixels for each of CSS.
+const PREVIEW: (u32, u32) = (576, 640);
+const PREVIEW_QUALITY: u8 = 75;
 
 /// Small copy of a picture.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -76,34 +80,45 @@ fn reader<R: BufRead + Seek>(file: R) -> Option<ImageReader<R>> {
     Some(reader)
 }
 
-impl Thumbnail {
-    /// Decodes a picture, or the first frame of an animation. Blocks.
-    pub(crate) fn of(file: impl Read) -> Result<Self, ClientError> {
-        let mut bytes = Vec::new();
-        let length = file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes).ok();
-        let decoder = length
-            .filter(|it| *it as u64 <= MAX_FILE_BYTES)
-            .and_then(|_| reader(Cursor::new(bytes))?.into_decoder().ok())
-            .filter(|it| (1..=MAX_DECODED_BYTES).contains(&it.total_bytes()))
-            .ok_or(ClientError::NotAPicture)?;
-        // Turning a picture makes a copy of it.
-        let _claim = memory::claim(2 * decoder.total_bytes()).map_err(failure)?;
-        Self::decode(decoder).ok_or(ClientError::NotAPicture)
-    }
+/// Returns a JPEG of a picture for the history of the web UI. Blocks.
+pub fn preview(file: impl Read) -> Result<Vec<u8>, ClientError> {
+    let small = shrink(file, PREVIEW)?;
+    let mut jpeg = Vec::new();
+    let encoded = JpegEncoder::new_with_quality(&mut jpeg, PREVIEW_QUALITY).encode_image(&small);
+    encoded.map(|()| jpeg).map_err(|_| ClientError::NotAPicture)
+}
 
-    fn decode(mut decoder: impl ImageDecoder) -> Option<Self> {
-        let orientation = decoder.orientation().ok()?;
-        let mut picture = DynamicImage::from_decoder(decoder).ok()?;
-        picture.apply_orientation(orientation);
-        let small = picture
-            .thumbnail(THUMBNAIL.0.min(picture.width()), THUMBNAIL.1.min(picture.height()))
-            .into_rgba8();
-        let on_white = |[red, green, blue, alpha]: [u8; 4]| {
-            [red, green, blue].map(|it| 255 - (u16::from(255 - it) * u16::from(alpha) / 255) as u8)
-        };
-        Some(Self {
-            rows: small.rows().map(|row| row.map(|pixel| on_white(pixel.0)).collect()).collect(),
-        })
+/// Decodes a picture, or the first frame of an animation, and fits it into a width and a height.
+fn shrink(file: impl Read, size: (u32, u32)) -> Result<RgbImage, ClientError> {
+    let mut bytes = Vec::new();
+    let length = file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes).ok();
+    let decoder = length
+        .filter(|it| *it as u64 <= MAX_FILE_BYTES)
+        .and_then(|_| reader(Cursor::new(bytes))?.into_decoder().ok())
+        .filter(|it| (1..=MAX_DECODED_BYTES).contains(&it.total_bytes()))
+        .ok_or(ClientError::NotAPicture)?;
+    // Turning a picture makes a copy of it.
+    let _claim = memory::claim(2 * decoder.total_bytes()).map_err(failure)?;
+    decode(decoder, size).ok_or(ClientError::NotAPicture)
+}
+
+fn decode(mut decoder: impl ImageDecoder, (width, height): (u32, u32)) -> Option<RgbImage> {
+    let orientation = decoder.orientation().ok()?;
+    let mut picture = DynamicImage::from_decoder(decoder).ok()?;
+    picture.apply_orientation(orientation);
+    let small =
+        picture.thumbnail(width.min(picture.width()), height.min(picture.height())).into_rgba8();
+    let on_white = |[red, green, blue, alpha]: [u8; 4]| {
+        [red, green, blue].map(|it| 255 - (u16::from(255 - it) * u16::from(alpha) / 255) as u8)
+    };
+    Some(RgbImage::from_fn(small.width(), small.height(), |x, y| on_white(small[(x, y)].0).into()))
+}
+
+impl Thumbnail {
+    /// Decodes a picture for a terminal. Blocks.
+    pub(crate) fn of(file: impl Read) -> Result<Self, ClientError> {
+        let small = shrink(file, THUMBNAIL)?;
+        Ok(Self { rows: small.rows().map(|row| row.map(|pixel| pixel.0).collect()).collect() })
     }
 
     pub fn rows(&self) -> &[Vec<[u8; 3]>] {

@@ -29,7 +29,7 @@ pub fn mistake(error: &clap::Error) -> Phrase {
     let part = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let (flag, value) = (part(ContextKind::InvalidArg), part(ContextKind::InvalidValue));
     // Our own parsers say in the reader's language what they expect.
-    let is_own = ["DATE", "DURATION", "EMOJI", "MESSAGE", "SECONDS", "IP:PORT", "URL"]
+    let is_own = ["DATE", "DURATION", "EMOJI", "HOSTS", "MESSAGE", "SECONDS", "IP:PORT", "URL"]
         .iter()
         .any(|name| flag.contains(name));
     let why = std::error::Error::source(error)

@@ -3,7 +3,7 @@
 //! | the request bears | it may |
 //! |---|---|
 //! | nothing valid | nothing below `/api` (401) |
-//! | the token of a pairing link | try the password |
+//! | the token of a pairing link | get its form, and try the password or create the account |
 //! | a browser's key | also see the lock, and learn how many messages are unread (otherwise 423) |
 //! | key and credential | use the remote routes, with the dialogs and requests below |
 
@@ -24,7 +24,7 @@ use crate::visitor::Visitors;
 const MAX_JSON_BYTES: usize = 1 << 20;
 /// Time in which a request that has lost its rights can still tell the page so.
 const GRACE: Duration = Duration::from_millis(250);
-/// The same for an attempt at the password, which uses up its link before it can answer.
+/// The same for a request that uses up its link, or changes the password, before it can answer.
 const UNLOCK_GRACE: Duration = Duration::from_secs(30);
 
 /// Dialogs that are the same as in the local page.
@@ -52,13 +52,18 @@ pub(super) fn admit(visitors: &Arc<Visitors>, head: &mut Parts) -> Result<Grant,
     let header = head.headers.get(AUTHORIZATION).and_then(|it| it.to_str().ok());
     let secrets =
         header.and_then(|it| it.strip_prefix("Bearer ")).ok_or(StatusCode::UNAUTHORIZED)?;
+    // An attempt to unlock may have to replace the client, which a credential would keep open.
+    let key = secrets.split_once('.').filter(|_| head.uri.path() == "/api/unlock");
+    let secrets = key.map_or(secrets, |(key, _)| key);
     let visitor = visitors.identify(secrets).map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
     let visitor = visitor.ok_or(StatusCode::UNAUTHORIZED)?;
     let (max_body_bytes, grace) = match head.uri.path() {
         "/api/unlock" => (None, UNLOCK_GRACE),
+        "/api/link" => (None, GRACE),
         _ if !visitor.browser.paired => return Err(StatusCode::UNAUTHORIZED),
         "/api/root" | "/api/events" => (None, GRACE),
         _ if visitor.open().is_none() => return Err(StatusCode::LOCKED),
+        "/api/password" => (None, UNLOCK_GRACE),
         "/api/file" => (Some(MAX_JSON_BYTES + MAX_REMOTE_BYTES), GRACE),
         _ => (Some(MAX_JSON_BYTES), GRACE),
     };

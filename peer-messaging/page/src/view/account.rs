@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 use serde_json::json;
+use telegraph_interface::commands::files::automatic::count_unfetched;
 use telegraph_interface::response::reach::Reach;
-use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::language::{Language, t};
 use telegraph_interface::text::time::duration;
 use telegraph_interface::view::online::Online;
@@ -182,20 +182,28 @@ pub(super) async fn account(app: &App, online: &Online) -> Outcome<Markup> {
     ))
 }
 
-/// Returns the question before quitting, or nothing if no message would be held up.
-pub(super) fn quit(app: &App, all: &[ConversationRow]) -> Markup {
-    let waiting = Vec::from_iter(all.iter().filter(|it| it.pending > 0 && !app.is_hosted));
+/// Returns the question before quitting, or nothing if no message or file would be held up.
+pub(super) async fn quit(app: &App, online: &Online) -> Outcome<Markup> {
+    let mut waiting = online.conversations().await?;
+    waiting.retain(|it| it.pending > 0);
+    let files = count_unfetched(&online.messenger).await?;
+    if app.is_hosted || (waiting.is_empty() && files == 0) {
+        return Ok(html! {});
+    }
     let content = html! {
-        ul .panel { @for it in &waiting {
-            li { (t!("ui-undelivered-to", count = it.pending, who = title(it))) }
-        } }
+        ul .panel {
+            @for it in &waiting {
+                li { (t!("ui-undelivered-to", count = it.pending, who = title(it))) }
+            }
+            @if files > 0 { li { (t!("ui-unfetched", count = files)) } }
+        }
         p { (t!("ui-quit-note")) }
         div .row {
             button .primary data-do="close" autofocus { (t!("ui-stay")) }
             button data-do="quitNow" { (t!("ui-quit-anyway")) }
         }
     };
-    html! { @if !waiting.is_empty() { (dialog(&t!("ui-quit-page"), content)) } }
+    Ok(dialog(&t!("ui-quit-page"), content))
 }
 
 pub(super) async fn sessions(online: &Online) -> Outcome<Markup> {

@@ -10,7 +10,11 @@ use telegraph_sdk::error::ClientError;
 use crate::files::MAX_REMOTE_BYTES;
 use crate::view::widgets::{avatar, dialog, display_name, stage, submit, switch, tool};
 
-pub(crate) async fn render(client: &Client, lock_after_ms: u128) -> Result<Markup, ClientError> {
+pub(super) async fn render(
+    client: &Client,
+    lock_after_ms: u128,
+    push_offer: Markup,
+) -> Result<Markup, ClientError> {
     let (own, key) =
         (client.link().await?.username, hex::encode(*client.key_for("page-journal").await?));
     let name = client.messenger().await?.display_name()?;
@@ -23,6 +27,7 @@ pub(crate) async fn render(client: &Client, lock_after_ms: u128) -> Result<Marku
                     (tool("search", &t!("ui-search")))
                     (tool("begin", &t!("ui-begin")))
                 }
+                (push_offer)
                 div #sidebar data-roving=".entry" { div #list {} div #people {} }
                 div .bar {
                     button .entry data-do="account" title=(t!("ui-account")) {
@@ -119,6 +124,7 @@ pub(super) fn attach(who: &str) -> Markup {
                 }
                 (switch(&t!("ui-keep-location"), "keeps_location", false))
                 small { (t!("ui-attach-note")) }
+                small #local-limit { (t!("ui-local-limit")) }
                 small #remote-limit { (t!("ui-remote-limit", count = MAX_REMOTE_BYTES >> 20)) }
                 progress hidden aria-label=(t!("ui-attach")) {}
                 (submit(&t!("ui-send")))

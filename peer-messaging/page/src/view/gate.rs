@@ -33,7 +33,7 @@ pub(super) fn form(app: &App, stage: &Stage, options: &Options, way: Option<Way>
     html! { main .card {
         h1 { "Telegraph" }
         p {
-            @if stage.online.is_some() { (t!("ui-locked")) }
+            @if stage.online.is_some() { span .current { (t!("ui-locked")) } }
             @else if stage.has_ended && owner.is_some() { (t!("ui-ended")) }
             @else { (t!("ui-welcome")) }
         }
@@ -144,8 +144,10 @@ pub(super) fn recovery_code(code: &str, command: &str, lock_after_ms: u128) -> M
         h1 { (t!("recovery-code")) }
         p { (t!("ui-code-note")) }
         code #code .panel { (code) }
-        p { (t!("keep-with-code")) }
-        @for line in command.lines() { code .panel.way-back { (line) } }
+        div #command .stack {
+            p { (t!("keep-with-code")) }
+            @for line in command.lines() { code .panel.way-back { (line) } }
+        }
         form .stack data-post="confirm-code" {
             button type="button" data-do="copy" data-text={ (code) "\n" (command) } {
                 (t!("ui-copy"))

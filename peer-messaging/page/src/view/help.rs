@@ -15,7 +15,7 @@ pub(super) fn render() -> Markup {
         ("failed", t!("ui-means-failed")),
     ];
     let keys = [
-        ("Enter", t!("ui-send")),
+        ("Enter, Ctrl+Enter", t!("ui-send")),
         ("Shift+Enter", t!("ui-newline")),
         ("Alt+↑ ↓", t!("ui-keys-step")),
         ("Alt+Shift+↑ ↓", t!("ui-keys-unread")),

@@ -1,17 +1,16 @@
 //! Forms and dialogs of the remote web UI.
 
-use std::time::Duration;
-
 use maud::{Markup, html};
-use serde_json::json;
+use serde_json::{Value, json};
 use telegraph_interface::text::language::t;
 use telegraph_interface::view::online::Online;
 
-use crate::app::App;
+use crate::app::{App, Stage};
 use crate::browsers::{Browser, Browsers};
 use crate::failure::{Failure, Outcome};
 use crate::view::account::{lock_time, preferences};
-use crate::view::widgets::{dialog, field, submit, time};
+use crate::view::widgets::{dialog, field, new_secret, qr_code, submit, time};
+use crate::visitor::Visitor;
 
 /// Returns the form for a link and the password. It is public, and says nothing of the account.
 pub(crate) fn pairing() -> Markup {
@@ -30,11 +29,48 @@ pub(crate) fn pairing() -> Markup {
     } }
 }
 
-pub(crate) fn locked(is_online: bool) -> Markup {
+/// Returns the form of a link that creates the account.
+pub(crate) fn enrolment(username: &str) -> Markup {
     html! { main .card {
         h1 { "Telegraph" }
-        p { @if is_online { (t!("ui-remote-locked")) } @else { (t!("ui-remote-offline")) } }
-        b #unread role="status" {}
+        form #pair .stack data-do="pair" data-refused=(t!("error-not-paired")) {
+            h2 { (t!("ui-register")) }
+            p .panel { (t!("ui-host-reads")) }
+            input type="hidden" name="link";
+            label {
+                (t!("ui-username"))
+                input name="username" value=(username) autocomplete="username" required
+                    autocapitalize="none" spellcheck="false";
+            }
+            (new_secret(&t!("password"), "password"))
+            small { (t!("ui-listed-remotely")) }
+            (submit(&t!("ui-register")))
+        }
+    } }
+}
+
+/// Returns the sentences for a proxy's answers (`session.js`). `#` stands for the status.
+pub(crate) fn proxy_texts() -> Value {
+    json!({
+        "large": t!("ui-proxy-large"),
+        "away": t!("ui-proxy-away"),
+        "other": t!("ui-proxy-other"),
+    })
+}
+
+/// Tells a locked browser whether messages arrive.
+pub(crate) fn status(stage: &Stage) -> String {
+    match stage.online.as_ref().is_some_and(|it| !it.ended.is_cancelled()) {
+        true => t!("ui-remote-locked"),
+        false => t!("ui-remote-offline"),
+    }
+}
+
+pub(crate) fn locked(stage: &Stage) -> Markup {
+    html! { main .card {
+        h1 { "Telegraph" }
+        p #status .current role="status" { (status(stage)) }
+        b #unread .current role="status" {}
         form #unlock .stack data-do="unlock" data-refused=(t!("error-not-paired")) {
             (field(&t!("password"), "password", "current-password"))
             (submit(&t!("ui-unlock")))
@@ -42,15 +78,45 @@ pub(crate) fn locked(is_online: bool) -> Markup {
     } }
 }
 
-pub(crate) fn settings(online: &Online, lock_after: Duration) -> Outcome<Markup> {
+fn has_push(app: &App) -> bool {
+    app.settings.remote.as_ref().is_some_and(|it| !it.push_services.is_off())
+}
+
+/// Returns the banner that `push.js` shows on a phone until its user has decided.
+pub(super) fn push_offer(app: &App) -> Markup {
+    html! { @if has_push(app) {
+        div #push-offer .banner.row hidden data-denied=(t!("ui-denied"))
+            data-failed=(t!("ui-push-failed")) data-done=(t!("ui-push-is-on")) {
+            p { (t!("ui-push-offer")) " " small { (t!("ui-push-note")) } }
+            button .primary data-do="startPush" { (t!("ui-offer-yes")) }
+            button data-do="stopPush" { (t!("ui-offer-no")) }
+        }
+    } }
+}
+
+fn push_settings(browser: &Browser) -> Markup {
+    html! { form #push .panel.stack
+        data-do=(if browser.push.is_some() { "stopPush" } else { "startPush" }) {
+        h3 { (t!("ui-push")) }
+        small { (t!("ui-push-note")) }
+        p #no-push hidden { (t!("ui-push-unsupported")) }
+        @if let Some(subscription) = &browser.push {
+            @if let Some(why) = &subscription.problem { p .bad { (t!("ui-push-problem", why)) } }
+            (submit(&t!("ui-push-stop")))
+        } @else { (submit(&t!("ui-offer-yes"))) }
+    } }
+}
+
+pub(crate) fn settings(app: &App, online: &Online, visitor: &Visitor) -> Outcome<Markup> {
     let name = online.messenger.display_name()?;
     let content = html! {
+        @if has_push(app) { (push_settings(&visitor.browser)) }
+        @else { small { (t!("ui-no-ringing")) } }
         (preferences())
-        small { (t!("ui-no-ringing")) }
         form .stack data-post="settings" {
             div .columns {
                 label { (t!("ui-display-name")) input name="display_name" value=(name); }
-                (lock_time(lock_after.as_secs().try_into().unwrap_or(u32::MAX)))
+                (lock_time(visitor.lock_after().as_secs().try_into().unwrap_or(u32::MAX)))
             }
             (submit(&t!("ui-save")))
         }
@@ -61,8 +127,10 @@ pub(crate) fn settings(online: &Online, lock_after: Duration) -> Outcome<Markup>
 
 /// Lists the paired browsers. `own` is the one that asks, unless that is the local page.
 pub(crate) fn browsers(app: &App, own: Option<&Browser>) -> Outcome<Markup> {
-    let all = Browsers::of(&app.profile).list().map_err(Failure)?;
+    let browsers = Browsers::of(&app.profile);
+    let all = browsers.list().map_err(Failure)?;
     let content = html! {
+        @if own.is_some() { h3 { (t!("ui-browsers")) } }
         ul #browsers .stack { @for it in all { li .panel {
             div {
                 b { bdi { (it.name) } }
@@ -72,20 +140,67 @@ pub(crate) fn browsers(app: &App, own: Option<&Browser>) -> Outcome<Markup> {
                         (t!("ui-last-used")) " " (time(at, "ago"))
                     } @else { (t!("browser-unused", paired = it.paired)) }
                 }
+                @if let Some(name) = &it.paired_by { small { (t!("browser-paired-by", name)) } }
                 @if it.failed_attempts > 0 {
                     small .bad { (t!("browser-failures", count = it.failed_attempts)) }
                 }
             }
-            // Only the host can undo this, so one stray tap is not enough.
-            details name="revocation" {
-                summary .bad { (t!("ui-revoke-browser")) span .unseen { " " (it.name) } "…" }
-                button data-post="revoke-browser" data-body=(json!({ "whom": it.name })) {
-                    (t!("ui-revoke-browser")) " " bdi { (it.name) }
-                }
-            }
+            (revocation(&browsers, &it.name, own))
         } } }
         p { (t!("ui-browsers-note")) }
-        @if own.is_some() { small { (t!("ui-on-host")) } }
+        @if own.is_some() { (account_forms()) small { (t!("ui-on-host")) } }
     };
-    Ok(dialog(&t!("ui-browsers"), content))
+    Ok(dialog(&if own.is_some() { t!("ui-account") } else { t!("ui-browsers") }, content))
+}
+
+/// A revoked browser needs a new link, so one stray tap is not enough.
+fn revocation(browsers: &Browsers, name: &str, own: Option<&Browser>) -> Markup {
+    let mut paired = browsers.paired_through(name).unwrap_or_default();
+    paired.retain(|it| own.is_none_or(|own| own.name != *it));
+    let body = |with_paired| json!({ "whom": name, "with_paired": with_paired });
+    html! { details name="account" {
+        summary .bad { (t!("ui-revoke-browser")) span .unseen { " " (name) } "…" }
+        div .stack {
+            @if !paired.is_empty() {
+                button data-post="revoke-browser" data-body=(body(true)) {
+                    (t!("ui-revoke-with-paired", name, names = paired.join(", ")))
+                }
+            }
+            button data-post="revoke-browser" data-body=(body(false)) {
+                (t!("ui-revoke-browser")) " " bdi { (name) }
+            }
+        }
+    } }
+}
+
+fn account_forms() -> Markup {
+    html! {
+        details #another name="account" {
+            summary { (t!("ui-pair-another")) }
+            form .stack data-do="pairAnother" {
+                (field(&t!("ui-browser-name"), "browser", "off"))
+                (field(&t!("password"), "password", "current-password"))
+                (submit(&t!("ui-invite-make")))
+            }
+        }
+        details #passwd name="account" {
+            summary { (t!("ui-passwd")) }
+            form .stack data-do="changePassword" {
+                (field(&t!("password"), "old", "current-password"))
+                (new_secret(&t!("new-password"), "new"))
+                small { (t!("ui-remote-passwd-note")) }
+                (submit(&t!("ui-save")))
+            }
+        }
+    }
+}
+
+/// Returns the dialog with a new pairing link.
+pub(crate) fn link(link: &str) -> Markup {
+    let content = html! {
+        p { (t!("pair-advice")) }
+        div #invitation .row { (qr_code(link)) code { (link) } }
+        button .primary data-do="copy" data-text=(link) autofocus { (t!("ui-copy")) }
+    };
+    dialog(&t!("ui-pair-another"), content)
 }

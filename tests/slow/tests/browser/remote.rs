@@ -1,84 +1,37 @@
 //! The remote web UI on a laptop and an emulated phone, behind real proxies.
 
 use std::fs;
-use std::net::{Ipv4Addr, TcpStream};
-use std::process::Command;
+use std::net::Ipv4Addr;
 
 use serde_json::json;
-use telegraph_service::testing::{Process, free_port, text};
+use telegraph_service::testing::{free_port, text};
 use telegraph_system_tests::remote::Host;
 use telegraph_system_tests::site::{Site, password};
 use telegraph_test_support::comes_true;
 
 use super::browser::Browser;
+use super::proxies::{caddy, nginx};
 
-fn site(language: &'static str) -> Site {
+pub(crate) fn site(language: &'static str) -> Site {
     let site = Site { language, ..Site::at(Ipv4Addr::LOCALHOST, 1, &["alice", "bob"]) };
     site.ok("alice", &["accept", "bob"]);
     site.ok("bob", &["accept", "alice"]);
     site
 }
 
-fn launch(host: &Host, port: u16, command: &[&str]) -> Process {
-    let mut proxy = Process::unattended("env", command, host.site.system.log("proxy"));
-    proxy.start();
-    assert!(comes_true(|| {
-        proxy.assert_running();
-        TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
-    }));
-    proxy
-}
-
-/// Makes `tls.pem` and `tls.key`, and returns their folder.
-fn certificate(site: &Site) -> &str {
-    let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
-        -subj /CN=localhost -addext subjectAltName=DNS:localhost -keyout tls.key -out tls.pem";
-    let made = Command::new("openssl").args(request.split(' ')).current_dir(&site.root).output();
-    assert!(made.unwrap().status.success());
-    text(site.root.path())
-}
-
-fn caddy(host: &Host, port: u16) -> Process {
-    let (root, address) = (certificate(host.site), host.address);
-    let settings = format!(
-        "{{\n admin off\n auto_https off\n}}\nhttps://localhost:{port} {{\n bind 127.0.0.1
-        tls {root}/tls.pem {root}/tls.key\n reverse_proxy {address}\n}}"
-    );
-    let file = host.site.file("Caddyfile", settings.as_bytes());
-    launch(
-        host,
-        port,
-        &[&format!("HOME={root}"), "caddy", "run", "--adapter=caddyfile", "--config", text(&file)],
-    )
-}
-
-/// Starts nginx with the settings of the manual.
-fn nginx(host: &Host, port: u16) -> Process {
-    let (root, manual) =
-        (certificate(host.site), include_str!("../../../../docs/using/remote-web-ui.md"));
-    let location = manual.split("```").find_map(|it| it.strip_prefix("nginx")).unwrap();
-    let location = location.replace("127.0.0.1:8200", &host.address.to_string());
-    let folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
-    let folders = folders.map(|it| format!("{it}_temp_path {root}/{it};")).concat();
-    let settings = format!(
-        "daemon off; master_process off; pid {root}/pid; error_log stderr; events {{}}
-        http {{ access_log off; {folders} server {{ listen 127.0.0.1:{port} ssl;
-        ssl_certificate tls.pem; ssl_certificate_key tls.key; {location} }} }}"
-    );
-    launch(host, port, &["nginx", "-c", text(&host.site.file("nginx.conf", settings.as_bytes()))])
-}
-
-fn open(site: &Site, name: &str, address: &str) -> Browser {
+pub(crate) fn open(site: &Site, name: &str, address: &str) -> Browser {
     let browser = Browser::with_profile(&site.root.path().join(name), name == "phone");
     browser.go(address);
     browser
 }
 
-fn unlock(page: &Browser) -> &Browser {
-    page.see("[name=password]:focus", "").fill(&[&password("alice")]).see("#text", "")
+/// Unlocks a phone, and opens the conversation with bob.
+pub(crate) fn unlock(page: &Browser) -> &Browser {
+    page.see("[name=password]:focus", "").fill(&[&password("alice")]);
+    page.click("#list [data-whom=bob]", "").see("#text", "")
 }
 
-fn write<'a>(phone: &'a Browser, text: &str) -> &'a Browser {
+pub(crate) fn write<'a>(phone: &'a Browser, text: &str) -> &'a Browser {
     phone.tap("#text").see("#text:focus", "").keys(text).tap("#composer .primary")
 }
 
@@ -133,7 +86,7 @@ fn sleep_outages_and_restarts_lose_and_repeat_nothing_behind_nginx() {
     let (site, port) = (site("es"), free_port());
     let (_bob, mut host) =
         (site.online("bob"), Host::start(&site, &format!("https://localhost:{port}")));
-    let (mut proxy, phone) = (nginx(&host, port), open(&site, "phone", &host.link("phone")));
+    let (mut proxy, phone) = (nginx(&host, port, "4m"), open(&site, "phone", &host.link("phone")));
     // The program gets this message, but its answer never comes. Then the phone sleeps.
     unlock(&phone).eval(
         r#"{ const real = fetch; window.fetch = async (path, options) => {
@@ -163,7 +116,7 @@ fn sleep_outages_and_restarts_lose_and_repeat_nothing_behind_nginx() {
     phone.see("#chosen", "picked.txt").tap("dialog [data-do=close]").gone("dialog");
     phone.see(".message:has(.delivered)", "four").until("$('#text').value == 'fi'");
     host.program.kill();
-    write(phone.see("#disconnected", ""), "ve").see("#outbox", "five");
+    write(phone.see("#disconnected", "502"), "ve").see("#outbox", "five");
     host.restart();
     unlock(phone.see("main.card", "sin conexión")).see(".message:has(.delivered)", "five");
     assert_eq!(site.history("bob", "alice", "text"), ["one", "two", "three", "four", "five"]);
@@ -173,16 +126,21 @@ fn sleep_outages_and_restarts_lose_and_repeat_nothing_behind_nginx() {
     phone.choose("#files", text(&site.file("large.bin", &content))).tap("dialog .primary");
     phone.gone("dialog").tap("[data-do=save]");
     assert!(fs::read(phone.downloaded("large.bin")).unwrap() == content);
+    phone
+        .choose("#files", text(&site.file("larger.bin", &vec![7; 5 << 20])))
+        .tap("dialog .primary");
+    phone.see(".outcome.bad", "demasiado grande").check("remote-too-large");
+    phone.tap("dialog [data-do=close]").gone("dialog");
     phone.tap("[data-do=back]").tap("nav [data-do=settings]").see("dialog", "no suena");
     phone
         .gone("[data-preference=notify]")
         .check("remote-settings")
         .choose("[name=lock_after]", "1h");
-    phone.click("dialog .primary", "").see("[data-lock-after='3600000'] #text", "");
+    phone.click("dialog .primary", "").see("[data-lock-after='3600000'] nav", "");
 
     // A lock needs no connection.
     proxy.kill();
-    phone.see("#disconnected", "").tap("[data-do=back]").tap("nav [data-do=lock]").gone("#app");
+    phone.see("#disconnected", "").tap("nav [data-do=lock]").gone("#app");
     phone.until("JSON.parse(localStorage.secrets).credential.endsWith('.')");
     proxy.start();
     phone.see("#unlock", "");

@@ -3,6 +3,9 @@
 mod access;
 mod http;
 mod limits;
+mod passwords;
+mod people;
+mod push;
 
 use std::net::{Ipv4Addr, TcpStream};
 
@@ -51,6 +54,7 @@ fn it_is_served_only_on_request(site: &Site) {
     let mut local = site.launch("telegraph", "local", arguments);
     link(&mut local);
     assert!(TcpStream::connect(&address).is_err());
+    assert!(local.log().contains("--remote-listen has no effect"));
     refuses(&web("127.0.0.1:0"), "error-remote-attached");
     assert!(!site.system.profile("alice").join("page-browsers").exists());
     local.kill();

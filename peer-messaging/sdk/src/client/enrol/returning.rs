@@ -45,6 +45,16 @@ impl Client {
         }
     }
 
+    /// Saves the end of the session, if the managers have reported one to this client. Going online
+    /// then needs a login, so a former password does not work while they are away.
+    #[doc(hidden)]
+    pub async fn save_session_end(&self, why: &str) -> Result<(), ClientError> {
+        if self.managers().end_reason().is_some() {
+            self.state().await.account()?.end_session(self.managers(), why.into())?;
+        }
+        Ok(())
+    }
+
     /// Registers this profile's account again, after a restore of the managers has lost it. Key,
     /// recovery code, contacts and messages stay, also if this fails. Call [`Client::login`] next.
     ///

@@ -17,7 +17,8 @@ macro_rules! page_source {
 }
 
 const ROUTES: &str = "begin conversation decline dismiss events file file/1 focus input list lock \
-    picture/1 request revoke-browser root settings survey unlock";
+    picture/1 request revoke-browser root settings survey unlock link preview/1 pair-browser \
+    password confirm-code push subscribe unsubscribe";
 const DIALOGS: &str = "account attach begin contact delete details emoji emoji-grid enlarge \
     forward help hits invite message others search settings verify";
 const REQUESTS: &str = "accept accept-key block cancel connect conversation delete \
@@ -66,13 +67,17 @@ pub(super) fn every_route_checks_its_caller(host: &Host, open: &Caller, revoked:
         // 400 is the handler's answer to the empty body.
         let (with_link, with_key) = match &**path {
             "unlock" => (400, 400),
+            "link" => (200, 200),
             "root" | "events" => (401, 200),
             _ => (401, 423),
         };
         expect(&link, with_link);
         locked.iter().for_each(|it| expect(&open.bearing(it), with_key));
         match path.strip_prefix("dialog/") {
-            Some(name) if !is_in(DIALOGS, name) => expect(open, 403),
+            Some(name) if !is_in(DIALOGS, name) => {
+                expect(open, 403);
+                assert_eq!(open.post(&format!("/api/{path}"), &json!({})).0, 403);
+            }
             None if !is_in(ROUTES, path) => expect(open, 404),
             _ if path == "lock" => expect(&other, 200),
             _ => assert!([200, 400, 422].contains(&open.status(route)), "{route}"),
@@ -87,6 +92,9 @@ pub(super) fn every_route_checks_its_caller(host: &Host, open: &Caller, revoked:
         assert!(!answer.contains("alice") && !answer.contains("data-key"), "{answer}");
         misplaced.iter().for_each(|(it, status)| assert_eq!(from(it).status(route), *status));
     }
+    assert!(rest(from(misplaced[0].0).send("GET /", 0, "")).contains("--remote-url"));
+    assert!(rest(from(misplaced[1].0).send("GET /", 0, "")).contains("header Origin"));
+    assert_eq!(from("host: chat.test").status("HEAD /"), 200);
 
     // Each has its own lock, and its own listener.
     assert_eq!([&other, open, &local].map(|it| it.status("GET /api/list")), [423, 200, 200]);

@@ -21,7 +21,11 @@ pub(super) struct Caller {
 
 impl Caller {
     pub(super) fn with_link(host: &Host, name: &str) -> Self {
-        let secrets = host.link(name).strip_prefix("https://chat.test/#pair=").unwrap().into();
+        Self::opening(host, &host.link(name))
+    }
+
+    pub(super) fn opening(host: &Host, link: &str) -> Self {
+        let secrets = link.strip_prefix("https://chat.test/#pair=").unwrap().into();
         Self {
             address: host.address,
             headers: format!("host: chat.test\r\norigin: {URL}"),
@@ -59,7 +63,12 @@ impl Caller {
 
     #[track_caller]
     pub(super) fn unlock(&self) -> Self {
-        let (status, answer) = self.try_password(&password("alice"));
+        self.enter(&json!({ "password": password("alice") }))
+    }
+
+    #[track_caller]
+    pub(super) fn enter(&self, form: &Value) -> Self {
+        let (status, answer) = self.post("/api/unlock", form);
         assert_eq!(status, 200, "{answer}");
         let key = answer["key"].as_str().unwrap_or(self.key());
         self.bearing(&format!("{key}.{}", answer["credential"].as_str().unwrap()))
@@ -81,6 +90,12 @@ impl Caller {
 
     pub(super) fn status(&self, route: &str) -> u16 {
         status(&mut self.send(route, 0, ""))
+    }
+
+    /// Returns the whole answer to a post, with its head.
+    pub(super) fn text(&self, path: &str, body: &Value) -> String {
+        let body = body.to_string();
+        rest(self.send(&format!("POST {path}"), body.len(), &body))
     }
 
     pub(super) fn events(&self) -> Answer {

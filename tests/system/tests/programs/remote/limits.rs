@@ -13,7 +13,7 @@ use telegraph_test_support::comes_true;
 use super::http::{Caller, rest, status};
 
 /// Changes a field of a stored browser, in place of minutes of waiting or guessing.
-fn set(host: &Host, name: &str, field: &str, value: impl Into<Value>) {
+pub(super) fn set(host: &Host, name: &str, field: &str, value: impl Into<Value>) {
     let folder = host.site.system.profile("alice").join("page-browsers");
     let lock = fs::File::open(&folder).unwrap();
     lock.lock().unwrap();

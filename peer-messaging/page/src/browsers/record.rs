@@ -1,0 +1,94 @@
+//! What is stored about one browser.
+
+use serde::{Deserialize, Serialize};
+use telegraph_proto::rest::Secret;
+use telegraph_sdk::unix_ms;
+
+/// Paired browser, or link that waits for one. This is stored as JSON: only add, with defaults.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Browser {
+    /// Name that it was given with its link.
+    pub name: String,
+    /// Account for which it was paired. It has no access to a later one in the same profile.
+    pub username: String,
+    /// False until the link is used.
+    pub paired: bool,
+    /// Time at which the link was made.
+    pub created_unix_ms: u64,
+    /// Time of its last request, to within a minute.
+    pub last_used_unix_ms: Option<u64>,
+    /// Number of attempts to unlock it since the last that succeeded.
+    pub failed_attempts: u32,
+    /// Time of the last attempt; 0 before the first.
+    pub last_attempt_unix_ms: u64,
+    /// Time without input after which it locks, if it has chosen one; 0 for never.
+    pub lock_after_seconds: Option<u32>,
+    /// Number of further attempts since then whose password could not be checked.
+    #[serde(default)]
+    pub unchecked_attempts: u32,
+    /// Name of the browser that has made its link, unless the host did.
+    pub paired_by: Option<String>,
+    /// Ids of the browsers through which it was paired. The one that has made its link is last.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) ancestors: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) enrolment: Option<Enrolment>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) push: Option<Subscription>,
+}
+
+/// Right of a link to create the account of an empty profile.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Enrolment {
+    /// Invitation link, which leads to the managers.
+    pub(crate) invitation: Secret,
+    /// Whether an account in the profile may come from this link, which can then finish it.
+    pub(crate) has_begun: bool,
+}
+
+/// Address at a push service that wakes a browser.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Subscription {
+    pub(crate) endpoint: Secret,
+    pub(crate) keys: PushKeys,
+    /// Time before which the service wants no further request.
+    pub(crate) paused_until_unix_ms: u64,
+    /// Reason why the last notification was not taken.
+    pub(crate) problem: Option<String>,
+}
+
+/// Public key and authentication secret of a browser (RFC 8291), in base64url.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PushKeys {
+    pub(crate) p256dh: String,
+    pub(crate) auth: Secret,
+}
+
+impl Browser {
+    pub(super) fn link(name: &str, username: String) -> Self {
+        Self {
+            name: name.into(),
+            username,
+            paired: false,
+            created_unix_ms: unix_ms(),
+            last_used_unix_ms: None,
+            failed_attempts: 0,
+            last_attempt_unix_ms: 0,
+            lock_after_seconds: None,
+            unchecked_attempts: 0,
+            paired_by: None,
+            ancestors: Vec::new(),
+            enrolment: None,
+            push: None,
+        }
+    }
+
+    pub(super) fn without_secrets(self) -> Self {
+        Self { ancestors: Vec::new(), enrolment: None, push: None, ..self }
+    }
+
+    pub(super) fn is_called(&self, name: &str) -> bool {
+        self.name.to_lowercase() == name.trim().to_lowercase()
+    }
+}

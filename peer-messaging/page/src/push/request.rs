@@ -1,0 +1,108 @@
+//! One request to a push service (RFC 8030, section 5).
+
+use std::time::Duration;
+
+use peer_messaging::reach::Proxy;
+use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER};
+use reqwest::redirect::Policy;
+use reqwest::{Client, Url};
+use telegraph_proto::diagnosis::with_causes;
+use telegraph_sdk::unix_ms;
+
+/// Time limit for a request. Only later notifications of the same browser wait for it.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// Time for which a service keeps a message for a phone that is off.
+const LIFETIME: Duration = Duration::from_hours(24);
+/// Pause after a status 429 that names none, and the longest that a service can ask for.
+const DEFAULT_PAUSE: Duration = Duration::from_mins(1);
+pub(crate) const LONGEST_PAUSE: Duration = LIFETIME;
+
+/// Failure of a request, by what follows from it. No reason has the subscription's secret address.
+pub(crate) enum PushError {
+    /// The subscription has ended for good.
+    Gone,
+    /// The service wants no request for some time.
+    Paused { why: String, pause: Duration },
+    /// Another attempt may succeed.
+    Passing(String),
+    /// Another attempt would fail in the same way.
+    Refused(String),
+}
+
+pub(crate) async fn post(
+    endpoint: Url,
+    authorization: String,
+    body: Vec<u8>,
+) -> Result<(), PushError> {
+    Proxy::check_password().map_err(|it| PushError::Passing(it.to_string()))?;
+    let is_local = endpoint.scheme() == "http";
+    let client = tokio::task::spawn_blocking(move || client(is_local)).await;
+    let request = client
+        .map_err(|it| PushError::Passing(it.to_string()))??
+        .post(endpoint)
+        .header(AUTHORIZATION, authorization)
+        .header(CONTENT_ENCODING, "aes128gcm")
+        .header(CONTENT_TYPE, "application/octet-stream")
+        .header("ttl", LIFETIME.as_secs())
+        .header("urgency", "high")
+        // Of the messages with one topic, a service keeps only the newest.
+        .header("topic", "messages");
+    let response = request.body(body).send().await?;
+    let why = format!("HTTP {}", response.status());
+    let pause = response.headers().get(RETRY_AFTER).and_then(|it| parse_pause(it.to_str().ok()?));
+    Err(match (response.status().as_u16(), pause) {
+        (200..300, _) => return Ok(()),
+        (404 | 410, _) => PushError::Gone,
+        (429, _) | (500.., Some(_)) => {
+            PushError::Paused { why, pause: pause.unwrap_or(DEFAULT_PAUSE) }
+        }
+        (500.., None) => PushError::Passing(why),
+        _ => PushError::Refused(why),
+    })
+}
+
+/// Blocks, because it reads the system's root certificates.
+fn client(is_local: bool) -> reqwest::Result<Client> {
+    // reqwest takes the provider of the process. This fails only if there is one already.
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+    let mut client = Client::builder().no_proxy().redirect(Policy::none()).timeout(TIMEOUT);
+    if is_local {
+        client = client.tls_certs_only([]);
+    } else if let Some(proxy) = Proxy::current() {
+        let mut tunnel = reqwest::Proxy::all(format!("http://{}", proxy.address()))?;
+        if let Some(Ok(value)) = proxy.authorization().map(str::parse) {
+            tunnel = tunnel.custom_http_auth(value);
+        }
+        client = client.proxy(tunnel);
+    }
+    client.build()
+}
+
+/// Parses the header `Retry-After`, which has seconds or a date.
+fn parse_pause(text: &str) -> Option<Duration> {
+    let pause = text.parse().ok().map(Duration::from_secs).or_else(|| {
+        let end_ms = chrono::DateTime::parse_from_rfc2822(text).ok()?.timestamp_millis();
+        u64::try_from(end_ms).ok()?.checked_sub(unix_ms()).map(Duration::from_millis)
+    });
+    pause.map(|it| it.min(LONGEST_PAUSE))
+}
+
+impl From<reqwest::Error> for PushError {
+    fn from(error: reqwest::Error) -> Self {
+        let why = with_causes(&error.without_url());
+        Self::Passing(if Proxy::notice_refusal(&why) { Proxy::REFUSED.into() } else { why })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pause_is_read_in_both_forms_and_is_bounded() {
+        assert_eq!(parse_pause("120"), Some(Duration::from_mins(2)));
+        assert_eq!(parse_pause(&u64::MAX.to_string()), Some(LONGEST_PAUSE));
+        assert_eq!(parse_pause("Fri, 31 Dec 9999 23:59:59 GMT"), Some(LONGEST_PAUSE));
+        assert_eq!(["-1", "Fri, 31 Dec 1999 23:59:59 GMT"].map(parse_pause), [None, None]);
+    }
+}

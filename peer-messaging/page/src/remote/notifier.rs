@@ -1,0 +1,207 @@
+//! Subscriptions of browsers, and the way of a notice to each.
+//!
+//! Each browser has a task of its own, and at most one waiting notice. A slow push service thus
+//! holds up neither messages nor other browsers.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use axum::{Extension, Json};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use telegraph_interface::CommandError;
+use telegraph_interface::text::language::{phrase, t};
+use telegraph_proto::rest::Secret;
+use telegraph_sdk::unix_ms;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use crate::app::Remote;
+use crate::browsers::Browsers;
+use crate::browsers::record::{PushKeys, Subscription};
+use crate::failure::{Failure, Outcome};
+use crate::push::encryption::encrypt;
+use crate::push::request::{self, LONGEST_PAUSE, PushError};
+use crate::push::signer::Signer;
+use crate::server::LOG;
+use crate::visitor::Visitor;
+
+/// Minimum time between two requests for a browser, so that a flood of messages is none of pushes.
+const INTERVAL: Duration = Duration::from_secs(3);
+/// Pauses before the further attempts at one notice. Together they bridge an outage of 20 minutes.
+const RETRY_SECONDS: [u64; 4] = [5, 60, 300, 900];
+
+/// All that a notification can say.
+#[derive(Clone, Copy)]
+pub(super) enum Notice {
+    Subscribed,
+    Message,
+    Offline,
+}
+
+pub(super) struct Notifier {
+    sender: Sender,
+    /// Queues by the ids of browsers.
+    queues: Mutex<HashMap<String, Queue>>,
+}
+
+struct Queue {
+    newest: watch::Sender<Notice>,
+    /// Dropping this ends the task.
+    _task: JoinSet<()>,
+}
+
+#[derive(Clone)]
+struct Sender {
+    browsers: Browsers,
+    remote: Remote,
+}
+
+/// A browser's `PushSubscription`.
+#[derive(Deserialize)]
+pub(super) struct Offered {
+    endpoint: Secret,
+    keys: PushKeys,
+}
+
+/// Answers with the key for a subscription, and the address of the one that is stored.
+pub(super) async fn state(visitor: Extension<Visitor>) -> Outcome<Json<Value>> {
+    let signer = Signer::of(&visitor.all.browsers).await.map_err(Failure)?;
+    let endpoint = visitor.browser.push.as_ref().map(|it| &it.endpoint);
+    Ok(Json(json!({ "key": signer.public_key(), "endpoint": endpoint })))
+}
+
+/// Stores a subscription, and sends a first notification, which shows the user that it works.
+pub(super) async fn subscribe(
+    notifier: Extension<Arc<Notifier>>,
+    visitor: Extension<Visitor>,
+    Json(Offered { endpoint, keys }): Json<Offered>,
+) -> Outcome {
+    let invalid = || Failure::of(phrase!("error-push-invalid"));
+    if notifier.sender.remote.push_services.admit(&endpoint.0).is_none() {
+        let origin = reqwest::Url::parse(&endpoint.0).map_err(|_| invalid())?.origin();
+        let service = origin.ascii_serialization();
+        return Err(Failure::of(phrase!("error-push-service", service)));
+    }
+    encrypt(&keys, "").ok_or_else(invalid)?;
+    let paused_until_unix_ms =
+        visitor.browser.push.as_ref().map_or(0, |it| it.paused_until_unix_ms);
+    store(&visitor, Some(Subscription { endpoint, keys, paused_until_unix_ms, problem: None }))
+        .await?;
+    notifier.notify(Notice::Subscribed, Some(&visitor.id)).await;
+    Ok(())
+}
+
+pub(super) async fn unsubscribe(visitor: Extension<Visitor>) -> Outcome {
+    store(&visitor, None).await
+}
+
+async fn store(visitor: &Visitor, new: Option<Subscription>) -> Outcome {
+    let browsers = &visitor.all.browsers;
+    browsers.run(&visitor.id, |all, id| all.update(id, |it| it.push = new)).await.map_err(Failure)
+}
+
+impl Notifier {
+    pub(super) fn new(browsers: Browsers, remote: Remote) -> Arc<Self> {
+        Arc::new(Self { sender: Sender { browsers, remote }, queues: Mutex::default() })
+    }
+
+    /// Queues a notice for each subscribed browser, or `only` for the one with that id.
+    pub(super) async fn notify(&self, notice: Notice, only: Option<&str>) {
+        let Ok(all) = self.sender.browsers.run("", |it, _| it.all()).await else { return };
+        let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
+        queues.retain(|id, _| all.iter().any(|(paired, _)| paired == id));
+        for (id, browser) in all {
+            if browser.push.is_some() && only.is_none_or(|it| it == id) {
+                let queue = queues.entry(id.clone()).or_insert_with(|| {
+                    let (newest, notices) = watch::channel(notice);
+                    let task = self.sender.clone().run(id, notices);
+                    Queue { newest, _task: JoinSet::from_iter([task]) }
+                });
+                queue.newest.send_replace(notice);
+            }
+        }
+    }
+}
+
+impl Sender {
+    async fn run(self, id: String, mut notices: watch::Receiver<Notice>) {
+        let mut failures = 0;
+        let mut retry = None;
+        loop {
+            tokio::select! {
+                Ok(()) = notices.changed() => failures = 0,
+                () = sleep(retry.unwrap_or_default()), if retry.is_some() => failures += 1,
+                else => return,
+            }
+            if let Some(stored) = self.subscription(&id).await {
+                let pause_ms = stored.paused_until_unix_ms.saturating_sub(unix_ms());
+                sleep(Duration::from_millis(pause_ms).min(LONGEST_PAUSE)).await;
+            }
+            let notice = *notices.borrow_and_update();
+            let outcome = self.deliver(&id, notice).await;
+            let may_pass = matches!(outcome, Err(PushError::Paused { .. } | PushError::Passing(_)));
+            retry =
+                RETRY_SECONDS.get(failures).filter(|_| may_pass).copied().map(Duration::from_secs);
+            sleep(INTERVAL).await;
+        }
+    }
+
+    async fn subscription(&self, id: &str) -> Option<Subscription> {
+        self.browsers.run(id, Browsers::get).await.ok()??.push
+    }
+
+    /// Posts a notice, unless the pairing or the subscription has ended, and stores the outcome.
+    async fn deliver(&self, id: &str, notice: Notice) -> Result<(), PushError> {
+        let Some(used) = self.subscription(id).await else { return Ok(()) };
+        let outcome = self.post(&used, notice).await;
+        let next = match &outcome {
+            Ok(()) => Some(Subscription { problem: None, paused_until_unix_ms: 0, ..used.clone() }),
+            Err(PushError::Gone) => None,
+            Err(PushError::Paused { why, pause }) => Some(Subscription {
+                problem: Some(why.clone()),
+                paused_until_unix_ms: unix_ms() + pause.as_millis() as u64,
+                ..used.clone()
+            }),
+            Err(PushError::Passing(why) | PushError::Refused(why)) => {
+                Some(Subscription { problem: Some(why.clone()), ..used.clone() })
+            }
+        };
+        if next.as_ref() == Some(&used) {
+            return outcome;
+        }
+        if let Some(why) = next.as_ref().and_then(|it| it.problem.as_ref()) {
+            tracing::warn!(target: LOG, why, "failed to send a push notification");
+        }
+        let saving = self.browsers.run(id, move |browsers, id| {
+            browsers.update(id, |it| {
+                // The browser may have subscribed anew meanwhile.
+                if it.push.as_ref().is_some_and(|it| it.endpoint == used.endpoint) {
+                    it.push = next;
+                }
+            })
+        });
+        // A pause holds even if the disk is too full to store it.
+        if let (Err(_), Err(PushError::Paused { pause, .. })) = (saving.await, &outcome) {
+            sleep(*pause).await;
+        }
+        outcome
+    }
+
+    async fn post(&self, to: &Subscription, notice: Notice) -> Result<(), PushError> {
+        // The list may have changed since the browser subscribed.
+        let endpoint = self.remote.push_services.admit(&to.endpoint.0).ok_or(PushError::Gone)?;
+        let text = match notice {
+            Notice::Subscribed => t!("ui-push-is-on"),
+            Notice::Message => t!("ui-new-message"),
+            Notice::Offline => t!("ui-push-offline"),
+        };
+        let body = encrypt(&to.keys, &text).ok_or(PushError::Gone)?;
+        let passing = |error: CommandError| PushError::Passing(error.message);
+        let signer = Signer::of(&self.browsers).await.map_err(passing)?;
+        let authorization = signer.authorize(&endpoint, &self.remote.url).map_err(passing)?;
+        request::post(endpoint, authorization, body).await
+    }
+}

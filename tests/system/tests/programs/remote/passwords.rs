@@ -1,0 +1,161 @@
+//! A password that is changed on another device, in each way and with the host in each state.
+
+use std::fs;
+use std::net::Ipv4Addr;
+
+use serde_json::{Value, json};
+use telegraph_service::testing::text;
+use telegraph_system_tests::remote::Host;
+use telegraph_system_tests::site::{Site, password};
+use telegraph_test_support::comes_true;
+
+use super::http::{Caller, URL};
+use super::limits::set;
+
+struct Story<'a> {
+    host: Host<'a>,
+    phone: Caller,
+    /// Command that changes the password on the laptop.
+    command: &'a [&'a str],
+    code: Value,
+    old: String,
+    new: String,
+}
+
+#[test]
+fn a_waiting_host_takes_a_password_that_was_reset_elsewhere() {
+    let site = Site::at(Ipv4Addr::LOCALHOST, 1, &[]);
+    Story::begin(&site, &["recover", "alice"], "--timeout=120").waiting();
+}
+
+#[test]
+#[ignore = "waits for timeouts: faces.sh"]
+fn only_the_new_password_unlocks_after_passwd() {
+    in_each_state(&["passwd"]);
+}
+
+#[test]
+#[ignore = "waits for timeouts: faces.sh"]
+fn only_the_new_password_unlocks_after_a_recovery() {
+    in_each_state(&["recover", "alice"]);
+}
+
+#[test]
+#[ignore = "waits for timeouts: faces.sh"]
+fn only_the_new_password_unlocks_after_a_change_of_key() {
+    in_each_state(&["recover", "alice", "--new-key"]);
+}
+
+fn in_each_state(command: &[&str]) {
+    let site = Site::at(Ipv4Addr::LOCALHOST, 1, &[]);
+    let mut story = Story::begin(&site, command, "--timeout=8");
+    story.online();
+    story.waiting();
+    story.waiting_and_then_cut_off();
+    story.online_and_cut_off();
+}
+
+impl<'a> Story<'a> {
+    fn begin(site: &'a Site, command: &'a [&'a str], timeout: &str) -> Self {
+        site.system.write_password("alice");
+        let code = site.ok("alice", &["register", "alice"])["recovery_code"].take();
+        let host = Host::start_with(site, URL, &["--push-services=off", timeout]);
+        let phone = Caller::pair(&host, "phone");
+        Self { host, phone, command, code, old: String::new(), new: password("alice") }
+    }
+
+    fn online(&mut self) {
+        self.change();
+        self.old_password_counts();
+        assert_eq!(self.phone.status("GET /api/list"), 423);
+        self.new_password_unlocks();
+    }
+
+    fn waiting(&mut self) {
+        self.restart();
+        self.change();
+        self.new_password_unlocks();
+        self.old_password_counts();
+    }
+
+    /// The host remembers that the old password was refused.
+    fn waiting_and_then_cut_off(&mut self) {
+        self.restart();
+        self.change();
+        self.old_password_counts();
+        self.signal_manager("STOP");
+        self.restart();
+        self.is_throttled_but_not_revoked(&self.old);
+        self.is_throttled_but_not_revoked(&self.new);
+        self.signal_manager("CONT");
+        self.new_password_unlocks();
+    }
+
+    /// The host cannot know of the change until its server is back.
+    fn online_and_cut_off(&mut self) {
+        self.host.program.signal("STOP");
+        self.change();
+        self.signal_manager("STOP");
+        self.host.program.signal("CONT");
+        self.is_throttled_but_not_revoked(&self.new);
+        let open = self.phone.enter(&json!({ "password": self.old }));
+        self.signal_manager("CONT");
+        assert!(comes_true(|| open.status("GET /api/list") == 423));
+        self.old_password_counts();
+        self.new_password_unlocks();
+    }
+
+    fn change(&mut self) {
+        let site = self.host.site;
+        self.old = self.new.clone();
+        self.new.push('+');
+        fs::write(site.system.password_file("laptop"), &self.old).unwrap();
+        let new = site.file("new", self.new.as_bytes());
+        let command = [self.command, &["--new-password-file", text(&new)]].concat();
+        if self.command == ["passwd"] {
+            site.ok("laptop", &["login", "alice"]);
+            site.ok("laptop", &command);
+        } else {
+            let code = site.file("code", self.code.as_str().unwrap().as_bytes());
+            let command = [&command[..], &["--code-file", text(&code)]].concat();
+            self.code = site.ok("laptop", &command)["recovery_code"].take();
+        }
+    }
+
+    fn old_password_counts(&self) {
+        let before = self.failures();
+        assert_eq!(self.phone.try_password(&self.old).1["code"], "error-wrong-password");
+        assert_eq!(self.failures(), before + 1);
+    }
+
+    fn new_password_unlocks(&mut self) {
+        self.phone = self.phone.enter(&json!({ "password": self.new }));
+        assert_eq!(self.phone.status("GET /api/list"), 200);
+    }
+
+    fn is_throttled_but_not_revoked(&self, password: &str) {
+        let skip_wait = || set(&self.host, "phone", "last_attempt_unix_ms", 0);
+        set(&self.host, "phone", "failed_attempts", 19);
+        set(&self.host, "phone", "unchecked_attempts", 4);
+        skip_wait();
+        assert_eq!(self.phone.try_password(password).1["code"], "error-unchecked");
+        assert_eq!(self.failures(), 19);
+        set(&self.host, "phone", "failed_attempts", 0);
+        assert_eq!(self.phone.try_password(password).1["code"], "error-browser-wait");
+        skip_wait();
+    }
+
+    fn failures(&self) -> u64 {
+        let list = self.host.site.ok("alice", &["browsers"]);
+        list["browsers"][0]["failed_attempts"].as_u64().unwrap()
+    }
+
+    fn restart(&mut self) {
+        self.host.program.kill();
+        self.host.restart();
+    }
+
+    fn signal_manager(&self, name: &str) {
+        self.host.site.system.managers[0].signal(name);
+    }
+}
