@@ -6,6 +6,7 @@
 #   docker compose up --detach
 #   docker compose exec client /telegraph browsers pair phone
 #
+# add-person.sh adds the clients of further people, in compose.override.yml.
 # The folder gives the project its name, so that it shares no volume or network with the managers.
 
 x-service: &service
@@ -33,9 +34,12 @@ services:
       TELEGRAPH_ADVERTISE:
       TELEGRAPH_LANGUAGE:
       TELEGRAPH_PASSWORD_FILE:
+      TELEGRAPH_PUSH_SERVICES:
     ports: ["${TELEGRAPH_PEER_PORT:-7100}:${TELEGRAPH_PEER_PORT:-7100}"]
     volumes:
       - profile:/profile
+      # The image has no root certificates, by which push services are verified.
+      - /etc/ssl/certs:/etc/ssl/certs:ro
       - ${TELEGRAPH_PASSWORD_FILE:-/dev/null}:${TELEGRAPH_PASSWORD_FILE:-/run/no-password}:ro
 
   caddy:

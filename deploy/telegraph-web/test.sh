@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Follows docs/using/remote-web-ui.md with compose.yml: registration, pairing, a message, restarts and revocation.
-# It needs no registry: Caddy's image is made from this machine's `caddy`.
+# Follows docs/using/remote-web-ui.md with compose.yml: registration, pairing, a message, restarts, revocation,
+# and further people. It needs no registry: Caddy's image is made from this machine's `caddy`.
 #
 #   deploy/telegraph-web/test.sh PROGRAMS
 set -euo pipefail
@@ -11,17 +11,21 @@ export COMPOSE_PROJECT_NAME=$name TELEGRAPH_TAG=$name TELEGRAPH_CADDY_IMAGE=tele
 export TELEGRAPH_WEB_HOST=localhost TELEGRAPH_WEB_PORT=9443 TELEGRAPH_HTTP_PORT=9080 TELEGRAPH_PEER_PORT=9101
 export TELEGRAPH_PASSWORD_FILE=$scratch/password
 url=https://localhost:$TELEGRAPH_WEB_PORT secrets=''
+export TELEGRAPH_PUSH_SERVICES=off
 
-touch "$scratch/env"
+# A copy has none of this machine's own settings and people.
+deploy=$(realpath ..)
+cp compose.yml add-person.sh "$scratch"
+cd "$scratch"
 tool=(docker compose)
 docker compose version >/dev/null 2>&1 || tool=(docker-compose)
-compose() { "${tool[@]}" --env-file "$scratch/env" --file compose.yml "$@"; }
+compose() { "${tool[@]}" "$@"; }
 client() { compose exec -T client /telegraph --json "$@"; }
 
 clean_up() {
   (($1 == 0)) || compose logs --tail 20 || true
   docker rm --force --volumes "$name" || true
-  compose down --volumes || true
+  compose down --volumes --remove-orphans || true
   docker image rm telegraph{,-manager,-relay,-caddy}:"$name" >/dev/null || true
   rm -rf "$scratch"
 }
@@ -41,12 +45,13 @@ answers() {
     --header "origin: $url" --header "authorization: Bearer $secrets" ${3:+--json "$3"} "$url/api/$2") == "$1" ]]
 }
 
+# Takes the username, if the link creates an account.
 unlock() {
-  answers 200 unlock '{"password": "a test password"}'
+  answers 200 unlock "$(jq --null-input --arg name "${1:-}" '{password: "a test password", username: $name}')"
   secrets=$(jq --raw-output --arg key "${secrets%.*}" '(.key // $key) + "." + .credential' "$scratch/answer")
 }
 
-../build-image.sh --programs "$programs" --tag "$name" --quick
+"$deploy/build-image.sh" --programs "$programs" --tag "$name" --quick
 install -D "$(command -v caddy)" "$scratch/caddy/usr/bin/caddy"
 for library in $(ldd "$(command -v caddy)" | grep -o '/[^ ]*'); do install -D "$library" "$scratch/caddy$library"; done
 tar -C "$scratch/caddy" -c . |
@@ -83,4 +88,28 @@ answers 200 list
 grep -q pineapple "$scratch/answer"
 client browsers revoke phone
 answers 401 list
+
+invitation=$(client invite | jq --raw-output .link)
+refuses() { ! ./add-person.sh "$@"; }
+refuses 'b:{' "$invitation"
+refuses bob telegraph:invite/damaged
+[[ $(compose config --services) != *person* ]]
+for person in bob carol; do
+  link=$(./add-person.sh $person "$invitation" | tail -n 1)
+  url=${link%/#*} secrets=${link#*=}
+  [[ $url == "https://$person.localhost:$TELEGRAPH_WEB_PORT" ]]
+  eventually answers 200 link
+  unlock $person
+done
+refuses dave "$invitation" bob.localhost
+refuses bob "$invitation"
+# Nobody's client was restarted, so all are online. A browser has access only to its own.
+answers 200 request '{"command": "send", "to": "bob", "text": "hello", "wait": "delivered"}'
+compose exec -T person-bob /telegraph send alice hello
+url=${url/carol/bob} answers 401 list
+sed -i /^bob/d people.txt
+./add-person.sh --apply
+[[ $(docker ps --filter "name=$name" --format '{{.Names}}') != *person-bob* ]]
+eventually answers 200 list
+docker volume rm "${name}_profile-bob"
 echo "the remote web UI works with Compose"
