@@ -111,8 +111,8 @@ add_host() {
   clone_to "$1"
   copy_images "$3" "$1"
   on "$1" "$(manual "$2" 'docker swarm join-token manager' | grep 'docker swarm join')"
-  wait_until "host $1" says "host-$1 Ready" at "$2" node ls --format '{{.Hostname}} {{.Status}}'
-  manual "$2" 'docker node update --label-add telegraph.zone=ZONE HOST' "ZONE=$1" "HOST=host-$1"
+  # The Swarm may take no change until its new manager has caught up.
+  wait_until "the zone" manual "$2" 'docker node update --label-add telegraph.zone=ZONE HOST' "ZONE=$1" "HOST=host-$1"
 }
 
 remove_host() { wait_until "the removal" manual "$2" 'docker node rm --force HOST' "HOST=host-$1"; }
@@ -242,7 +242,7 @@ step_restore() {
 # A backup and a restore while nothing runs. That restore is killed while it replaces the volumes.
 step_stopped() {
   on a 'docker service scale --detach telegraph_{manager-{a,b,c},public}=0'
-  for host in a b c; do wait_until "host $host to stop" has_none "$host"; done
+  for host in a b c; do wait_until "host $host to stop" on "$host" "is_empty container $of_stack"; done
   manual b 'deploy/data.sh backup FILE' "FILE=$work/five.backup"
   set -m
   on a "deploy/data.sh restore --yes $work/five.backup" &
