@@ -195,5 +195,5 @@ fn settings_change_looks_language_and_privacy_at_any_width() {
         .see("#unlock", "")
         .eval(observe);
     site.ok("bob", &["send", "alice", "hola"]);
-    page.until("shown == 'Mensaje nuevo'").fill(&[&password("alice")]).see(".message", "hola");
+    page.until("shown == 'Mensaje nuevo'").fill(&[&password("alice")]).see("#list", "hola");
 }

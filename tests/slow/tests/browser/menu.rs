@@ -20,7 +20,8 @@ fn a_message_is_handled_by_mouse_touch_and_keyboard() {
 
         page.resize(340, 640);
         page.devtools("Emulation.setTouchEmulationEnabled", json!({ "enabled": true }));
-        page.say("touch").see(".message:has(.delivered)", "touch");
+        page.click("#text", "").keys("touch").tap("#composer .primary");
+        page.see(".message:has(.delivered)", "touch");
         page.until("$$('.tools').every((it) => getComputedStyle(it).opacity == 1)");
         each_action(site, &page, "touch", |css| _ = page.point("touch", 0, css));
 
@@ -61,8 +62,14 @@ fn each_action(site: &Site, page: &Browser, text: &str, press: impl Fn(&str)) {
     choose(".emoji > :first-child");
     at_bob("their_reaction", "👍");
     choose("[data-do=edit]");
+    // On a touch screen, Enter alone begins a line.
+    let send = if text == "touch" { "<ctrl>\n" } else { "\n" };
     let edited = format!("{text}!");
-    page.see("#context", text).keys("!\n").see(".message:last-child", &edited).gone("#context");
+    page.see("#context", text)
+        .keys("!")
+        .keys(send)
+        .see(".message:last-child", &edited)
+        .gone("#context");
     at_bob("text", &edited);
     choose("[data-do=forward]");
     page.see("#filter:focus", "");
@@ -74,7 +81,10 @@ fn each_action(site: &Site, page: &Browser, text: &str, press: impl Fn(&str)) {
     page.see("#toast", site.word("Forwarded", "Reenviado"));
     assert_eq!(site.history("alice", "alice", "text").pop().unwrap(), edited);
     choose("[data-do=reply]");
-    page.see("#context", text).keys("oops\n").see(".message:has(.delivered) .quote", &edited);
+    page.see("#context", text)
+        .keys("oops")
+        .keys(send)
+        .see(".message:has(.delivered) .quote", &edited);
     choose("[data-do=delete]");
     press("[data-body*=for_both]");
     at_bob("content", "deleted");

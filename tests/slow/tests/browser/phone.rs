@@ -42,7 +42,7 @@ fn a_phone_alone_gets_from_a_link_to_an_answered_message() {
     phone.see("#code", &code).check("phone-code").tap("[name=group]");
     phone.fill(&[code.rsplit('-').next().unwrap()]);
     // Chromium would subscribe at its maker's service, so the offer is declined.
-    phone.see("#push-offer", "ring").see("#list", "bob").check("phone-list").press("No, thanks");
+    phone.see("#push-offer", "ring").see("#list", "bob").check("phone-offer").press("No, thanks");
     phone.gone("#push-offer").click("#list [data-whom=bob]", "");
     write(&phone, "Please bring:\nbread").see(".message:has(.delivered)", "bread");
     assert!(comes_true(|| site.system.command("bob", &["accept", "alice"]).status.success()));

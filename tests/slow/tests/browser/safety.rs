@@ -62,7 +62,7 @@ fn another_page_can_neither_read_nor_send_nor_mark() {
     // DNS rebinding leads here: another name for our address.
     let rebound = origin.replace("127.0.0.1", "other.test");
     page.devtools("Page.navigate", json!({ "url": rebound }));
-    page.see("body", "421").go(&format!("http://127.0.0.1:{port}/"));
+    page.see("body", "served only at the address").go(&format!("http://127.0.0.1:{port}/"));
     page.eval(&format!("void (window.opened = open('{origin}/#token=0'))"));
     page.until("opened.closed").switch_window();
     page.see("#elsewhere", "").keys("\n").gone("#app");
