@@ -18,7 +18,7 @@ deploy() (
   [[ -n ${is_checked:-} ]] || check_rollout "$1" "$new" || exit
   # Only a new stack gets this by default: a further variable would restart an existing one.
   has_stack || export TELEGRAPH_WAIT_FOR_RESTORE=${TELEGRAPH_WAIT_FOR_RESTORE-true}
-  save_settings || exit
+  save_settings && remember authorities "$(authorities)" || exit
   # A mode that was set with `docker service update` stays.
   grep --quiet TELEGRAPH_REGISTRATION "$1" || : "${TELEGRAPH_REGISTRATION:=$(given_registration)}"
   choose_replicas "$1"
@@ -27,7 +27,7 @@ deploy() (
   forget replicas
   running=$(running_voters) || exit
   if [[ -n ${is_forced:-} || -z $running ]]; then
-    apply "$1" && forget restoring
+    apply "$1"
     exit
   fi
   for service in $(in_order "$1"); do
@@ -41,8 +41,9 @@ deploy() (
 # Fails if a rollout must not begin: `check_rollout FILE IMAGE`.
 check_rollout() {
   local service
+  check_no_restore || return
   [[ -z ${is_forced:-} ]] || return 0
-  check_no_restore && check_certificates || return
+  check_authority && check_certificates || return
   for service in $(services | awk '/^manager-[abc] [1-9]/ { print $1 }'); do
     [[ -n $(hosts_of "$service")$(running_in "$service") ]] ||
       refuse "nothing was changed, because no host of zone ${service#*-} runs: bring one back, or replace it" || return
@@ -54,6 +55,17 @@ check_rollout() {
 
 # Secrets cannot be changed, so that their names follow their contents.
 tls_version() { cat "$TELEGRAPH_CERTS"/{ca.pem,manager.pem,manager.key} | sha256sum | cut -c 1-12; }
+
+# Prints each certificate of ca.pem as one line.
+authorities() { tr -d '\r\n' <"$TELEGRAPH_CERTS/ca.pem" | grep -o 'BEGIN CERTIFICATE-----[^-]*'; }
+
+# Each step of a rotation keeps one CA. A stolen one is replaced while the managers are stopped.
+check_authority() {
+  local known
+  known=$(recall authorities) || return
+  [[ -z $known || $(authorities | grep -cxF "$known") != 0 || -z $(running_voters) ]] ||
+    refuse "$TELEGRAPH_CERTS has another CA than the managers: replace it by your copy. To change the CA, stop them first"
+}
 
 # Fails if this host has certificates that the stack has since replaced.
 check_certificates() {
@@ -78,6 +90,9 @@ choose_replicas() {
   while read -r service count; do
     [[ $count == 0 && $service != public ]] || export "TELEGRAPH_REPLICAS_${service//-/_}=$count"
   done < <(services)
+  # A further standby would wait forever for the port of a host.
+  count=$(active_hosts | wc -l)
+  ((count == 0 || ${TELEGRAPH_REPLICAS_public:-0} <= count)) || export TELEGRAPH_REPLICAS_public=$count
   [[ -z ${wanted_managers:-} ]] || spread "$1" "$wanted_managers"
 }
 

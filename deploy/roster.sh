@@ -14,10 +14,12 @@ renew_roster() (
   why=$(in_parallel "$running" save_draft "$folder" 2>&1) || true
   mapfile -t drafts < <(find "$folder" -type f -printf "/certs/${folder##*/}/%f\n")
   ((${#drafts[@]})) || refuse "${why:-no manager runs}" || exit
-  # The operator's copy may be older than the last roster, and would then undo --strict.
+  # The operator's copy may be older than the last roster, and would then undo --strict. A file that the
+  # Swarm has never seen was signed by other means, and stays.
   record=roster-$(sha256sum <"$TELEGRAPH_CERTS/ca.pem" | cut -c 1-12)
-  last=$(recall "$record") || exit
-  [[ -z $last ]] || echo "$last" >"$TELEGRAPH_CERTS/ca.key.roster"
+  last=$(recall "$record") && seen=$(recall seen-rosters) || exit
+  own=$(roster_checksum)
+  [[ -z $last || $seen != *"$own"* ]] || echo "$last" >"$TELEGRAPH_CERTS/ca.key.roster"
   # Without a last roster, only Docker's count keeps one manager from claiming to be all.
   if [[ " $* " == *" --unattended "* && ! -e $TELEGRAPH_CERTS/ca.key.roster ]]; then
     all=$(services | awk '/^manager/ { sum += $2 } END { print sum + 0 }')
@@ -26,8 +28,13 @@ renew_roster() (
   signed=$(docker run --rm --network none --user "$(id -u):$(id -g)" --volume "$TELEGRAPH_CERTS:/certs" \
     "$(current_image)" roster sign --dir /certs --clients-ca /certs/clients-ca.pem "$@" "${drafts[@]}") &&
     remember "$record" "$signed" &&
+    remember seen-rosters "$(printf '%s\n' "$seen" "$own" "$(roster_checksum)" | sort -u)" &&
     ask_roster "$(grep "^${drafts[0]##*/} " <<<"$running")" set "$record"
 )
+
+roster_checksum() {
+  [[ ! -e $TELEGRAPH_CERTS/ca.key.roster ]] || tr -d '\r\n' <"$TELEGRAPH_CERTS/ca.key.roster" | sha256sum | cut -c 1-12
+}
 
 # Renews the roster if that needs no decision, and otherwise says how to.
 offer_roster() {

@@ -61,7 +61,10 @@ recall_settings() {
   local kept name value
   kept=$(settings) || return
   while IFS='=' read -r name value; do
-    [[ " ${setting_names[*]} " != *" $name "* || -v $name ]] || export "$name=$value"
+    [[ " ${setting_names[*]} " == *" $name "* && ! -v $name ]] || continue
+    # A mode that was tightened by hand stays. The strictest is the first in the alphabet.
+    [[ $name != TELEGRAPH_REGISTRATION || -z $value ]] || value=$({ registrations; echo "$value"; } | sort | sed -n 1p)
+    export "$name=$value"
   done <<<"$kept"
   if value=$(docker network inspect --format '{{(index .IPAM.Config 0).Subnet}}' "$stack" 2>/dev/null); then
     export TELEGRAPH_SUBNET=$value
@@ -89,9 +92,12 @@ last_stack_file() {
   esac
 }
 
-# Prints the mode of registration that the managers were given, if any. The published ones count most.
-given_registration() {
+# Prints the mode of registration of each service that was given one.
+registrations() {
   local service
-  for service in $(services | awk '/^(manager|public)/ { print $1 }'); do variables_of "$service"; done |
-    sed -n 's/^TELEGRAPH_REGISTRATION=//p' | tail -n 1
+  for service in $(services 2>/dev/null | awk '/^(manager|public)/ { print $1 }'); do variables_of "$service"; done |
+    sed -n 's/^TELEGRAPH_REGISTRATION=//p'
 }
+
+# The published standbys come last, and count most.
+given_registration() { registrations | tail -n 1; }

@@ -153,3 +153,28 @@ drill_compose_relay() {
   compose_has_roster
   echo "a second file adds a relay that accepts the managers' passes"
 }
+
+# What a second host or a change by hand could undo. It has a small stack of its own.
+drill_guards() {
+  export TELEGRAPH_STACK=$stack-guards TELEGRAPH_SUBNET=10.93.0.0/24 TELEGRAPH_PUBLIC_PORT=18444
+  export TELEGRAPH_CREATED=$created/guards TELEGRAPH_CERTS=$created/guards/certs
+  # shellcheck source=/dev/null
+  source "$deploy/common.sh"
+  trap 'quietly take_down' EXIT
+  "$deploy/up.sh" --no-people --managers 1 --registration open
+  TELEGRAPH_CERTS=$created/foreign certs init
+  TELEGRAPH_CERTS=$created/foreign says "has another CA" "$deploy/up.sh" --no-people
+  remember restoring some.backup
+  says "was interrupted" "$deploy/up.sh" --no-people --force
+  forget restoring
+
+  cp -r "$TELEGRAPH_CERTS" "$created/copy"
+  manager roster draft | docker run --rm --interactive --user "$(id -u)" --volume "$TELEGRAPH_CERTS:/certs" "$image" \
+    roster sign --dir /certs --strict on
+  docker service update --detach --no-resolve-image --replicas 2 --env-add TELEGRAPH_REGISTRATION=closed "${stack}_public"
+  "$deploy/up.sh" --no-people
+  [[ $(registrations | xargs) == 'closed closed' ]]
+  TELEGRAPH_CERTS=$created/copy renew_roster
+  says "strict    on" manager roster show
+  echo "a foreign CA, an old copy, a standby without a host and changes by hand did no harm"
+}

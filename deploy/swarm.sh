@@ -78,10 +78,15 @@ stack_hosts() {
   done | sort -u
 }
 
-# Prints the names of the hosts with a zone that are down or drained.
+# Prints the names of the hosts that may have volumes, but are down or drained. A drained host without
+# voters does not count, because a Swarm may keep its own managers so for good.
 absent_hosts() {
-  docker node ls --filter node.label=telegraph.zone --format '{{.Hostname}} {{.Status}} {{.Availability}}' |
-    awk '$2 $3 != "ReadyActive" { print $1 }' | xargs
+  local of_voters=node.label=telegraph.zone list=(docker node ls --format '{{.Hostname}} {{.Status}} {{.Availability}}')
+  [[ $(voter_services) != manager ]] || of_voters=role=manager
+  {
+    "${list[@]}" --filter "$of_voters" | awk '$2 $3 != "ReadyActive" { print $1 }'
+    [[ -z ${TELEGRAPH_PUBLIC_PORT:-} ]] || "${list[@]}" | awk '$2 != "Ready" { print $1 }'
+  } | sort -u | xargs
 }
 
 # Runs a container once on a host, as a service, and passes on its output and exit code:

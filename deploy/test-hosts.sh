@@ -49,7 +49,7 @@ refuses() {
 }
 
 clone_to() { mkdir -p "$lab/$1/deploy" && cp deploy/*.{sh,yml} "$lab/$1/deploy"; }
-give_certificates() { manual "$1" 'mkdir -p deploy/created/telegraph && cp -r COPY deploy/created/telegraph/certs' "COPY=$work/copy"; }
+give_certificates() { manual "$1" 'mkdir -p deploy/created/telegraph && cp -rT COPY deploy/created/telegraph/certs' "COPY=$work/copy"; }
 upgrade_to() { manual "$1" 'TELEGRAPH_TAG=NEW deploy/up.sh --no-people' "NEW=$2"; }
 derive() { printf 'FROM %s:old\n%s\n' "${1%:*}" "$2" | quietly docker build --tag "$1" -; }
 

@@ -30,8 +30,8 @@ pub(crate) enum MemberCommand {
         #[command(flatten)]
         change: ChangeArgs<SocketArgs>,
     },
-    /// Exit with 0 if the quorum can spare each of these managers in turn, and with 3 if not. A
-    /// cluster of one or two voters passes when all of them are ready.
+    /// Exit with 0 if the quorum can spare these managers, and with 3 if not: all at once if they
+    /// are a minority, and otherwise each in turn. One or two voters pass when all are ready.
     CanRestart {
         /// Names or ids of the managers.
         #[arg(value_name = "MEMBER", required = true)]

@@ -57,8 +57,11 @@ pub fn obstacle_to_restart(cluster: &ClusterStatus, names: &[String]) -> Option<
         let is_named = |it: &Member| it.name == *name || it.node_id.to_string() == *name;
         ready.iter().any(|it| is_named(it)) || !cluster.members.iter().any(is_named)
     };
-    let staying = ready.len().saturating_sub(usize::from(names.iter().any(is_needed)));
     let majority = voters.len() / 2 + 1;
+    let needed = names.iter().filter(|name| is_needed(name)).count();
+    // They might all fail to return, which the cluster must outlast if they are a minority.
+    let leaving = if needed + majority <= voters.len() { needed } else { 1 };
+    let staying = ready.len().saturating_sub(leaving);
     // One or two voters can never spare one, and must be restarted all the same.
     let is_complete = !voters.is_empty() && ready.len() == voters.len();
     (staying < majority && !is_complete).then(|| {
@@ -116,7 +119,9 @@ mod tests {
             ("rrc", "0", false),
             ("rras", "0", false),
             ("rras", "23", true),
-            ("rrrra", "01", true),
+            ("rrrrr", "01", true),
+            ("rrrra", "01", false),
+            ("rrrra", "0123", true),
             ("rrraa", "23", false),
             ("raa", "1", false),
             ("r", "0", true),
