@@ -222,7 +222,8 @@ async fn a_member_that_has_installed_a_snapshot_resumes_only_after_it() {
 #[tokio::test(start_paused = true)]
 async fn a_long_reply_is_repeated_after_a_restart_of_all_and_else_its_position_is_known() {
     for (has_table, keep_bytes) in [(false, u64::MAX), (true, u64::MAX), (false, 0), (true, 0)] {
-        let mut service = Service::start(plan(3).keep_reply_bytes(keep_bytes)).await;
+        let plan = plan(3).keep_reply_bytes(keep_bytes).keep_old_rules(!has_table);
+        let mut service = Service::start(plan).await;
         if has_table {
             service.cluster.node(1).set_key_limits(100, LONG * 10, LONG).await.unwrap();
         }

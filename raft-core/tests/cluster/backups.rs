@@ -17,7 +17,7 @@ async fn a_backup_writes_no_snapshot_and_leaves_the_way_back_open() {
     let node = cluster.node(cluster.follower().await);
     let id = node.status().node_id;
     until("incarnations", async || node.members().iter().all(|it| it.incarnation.is_some())).await;
-    let mistake = cluster.propose(1, "mistake").await.position;
+    let mistake = cluster.propose_once(1, "mistake").await.position;
     let file = cluster.scratch("saved");
     let saved = node.begin_backup(TIMEOUT).await.unwrap().save(&file).await.unwrap();
     assert_eq!(verify_backup(&file).unwrap(), saved);
@@ -39,7 +39,7 @@ async fn a_slow_backup_outlasts_a_newer_snapshot_and_then_lets_the_log_go() {
     commands.extend(cluster.propose_many(id, "in the log", 20).await);
     let pending = node.begin_backup(TIMEOUT).await.unwrap();
     for round in ["later", "last"] {
-        cluster.propose_many(id, round, 30).await;
+        cluster.agree_on(&cluster.propose_many(id, round, 30).await).await;
         node.take_snapshot().await.unwrap();
     }
     let mut bytes = Vec::new();

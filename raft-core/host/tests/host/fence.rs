@@ -25,7 +25,10 @@ async fn a_node_that_has_lost_a_row_serves_nobody_until_it_is_rebuilt_or_overrid
     assert_eq!(fs::read_dir(site.path("backups")).unwrap().count(), 0);
     site.ends("health --data-dir n2", 3, "empty data directory");
     let doctor = format!("doctor {}", site.flags(0, 3));
-    site.ends(&doctor, 1, "its data differs from a majority's");
+    until("the doctor's finding", async || {
+        matches!(site.run(&doctor), (1, text) if text.contains("differs from a majority's"))
+    })
+    .await;
     site.ends("backup file --data-dir n2", 0, "not to restore it");
     site.ends("backups file", 0, "FENCED");
     assert_eq!(send(wrong.get("/readyz")).await.0, 503);
