@@ -68,13 +68,16 @@ impl<S: Service> Call<S> {
     }
 
     /// Applies a command. If the request has an `Idempotency-Key`, a retry with the same method,
-    /// URL and body gets the first reply, even if your handler gives the command a fresh id.
+    /// URL and body gets the first reply, even if your handler gives the command a fresh id. On a
+    /// cluster from before `upgrade finish`, the command must be equal too.
     ///
     /// Each further command of a request has a key of its own, by its number. A retry must
-    /// therefore send the same commands in the same order. They are not atomic together.
+    /// therefore send the same commands in the same order. They are not atomic together. Once one
+    /// has failed, all later ones fail alike, because only the caller can retry safely.
     pub async fn command(&self, command: &CommandOf<S>) -> Result<Answered<ReplyOf<S>>, Problem> {
         let nth = {
             let mut progress = self.exchange.progress();
+            progress.failure.clone().map_or(Ok(()), Err)?;
             progress.commands += 1;
             progress.commands
         };
@@ -82,11 +85,15 @@ impl<S: Service> Call<S> {
             self.exchange.check_token()?;
             let key = idempotency_key(self.caller(), &self.headers, nth)?;
             let request = key.map(|key| KeyedRequest::new(key, self.canonical_form()));
-            self.backend.propose(&self.exchange, command, request).await
+            let is_whole_request = self.uri.path() == COMMANDS_PATH;
+            self.backend.propose(&self.exchange, command, request, is_whole_request).await
         };
         attempt.await.inspect_err(|problem| {
-            self.exchange.progress().commands_without_effect +=
-                u32::from(!problem.may_have_happened());
+            let mut progress = self.exchange.progress();
+            if self.headers.contains_key("idempotency-key") {
+                progress.failure = Some(problem.clone());
+            }
+            progress.commands_without_effect += u32::from(!problem.may_have_happened());
         })
     }
 
@@ -103,7 +110,8 @@ impl<S: Service> Call<S> {
     /// is at most ten minutes, it returns the present one.
     ///
     /// The request then counts as a waiting query. It fails at a stop or a revocation, and if the
-    /// node loses its cluster.
+    /// node loses its cluster. Send a keyed command also if the wait was in vain, so that a retry
+    /// gets the first reply.
     pub fn wait_until<'a, F: FnMut(&S::Found) -> bool + Send>(
         &'a self,
         query: &S::Query,
@@ -154,7 +162,12 @@ impl<S: Service> Call<S> {
 
     async fn question(&self, query: Vec<u8>) -> Result<Question<'_>, Problem> {
         let level = self.read_level().await?;
-        Ok(Question { exchange: &self.exchange, query: query.into(), level })
+        Ok(Question {
+            exchange: &self.exchange,
+            query: query.into(),
+            level,
+            body_bytes: self.body.len(),
+        })
     }
 
     /// Stored hashes depend on this, so it must never change. The README specifies it.

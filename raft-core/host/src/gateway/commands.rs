@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::HeaderMap;
 use raft_core::command::{IdempotencyKey, KeyedRequest, Protocol, codec};
 use raft_core::error::{CommandError, ProposeError};
-use raft_core::{Applied, Command, Node, ReadLevel};
+use raft_core::{Applied, Command, Node, Position, ReadLevel};
 use serde_json::Value;
 
 use crate::gateway::answered::Answered;
@@ -28,6 +28,7 @@ impl<S: Service> Backend<S> {
         exchange: &Exchange,
         command: &CommandOf<S>,
         request: Option<KeyedRequest>,
+        is_whole_request: bool,
     ) -> Result<Answered<ReplyOf<S>>, Problem> {
         let Exchange { gateway, caller, .. } = exchange;
         let command = self.encode_command(caller, command)?;
@@ -41,6 +42,10 @@ impl<S: Service> Backend<S> {
                 .map_err(|error| explain(node, error))?,
         };
         exchange.progress().position = Some(applied.position);
+        // On an application's route, two different requests can begin with the same command.
+        if applied.is_same_request == Some(false) && !is_whole_request {
+            return Err(key_reused(applied.position));
+        }
         if applied.replayed && applied.is_same_request != Some(true) {
             self.check_repetition(&applied, &command, gateway.timeout).await?;
         }
@@ -69,10 +74,7 @@ impl<S: Service> Backend<S> {
             Some(Some(first) == self.identity(again.version, &again.payload))
         });
         if is_same_command.or(replay.is_same_request) == Some(false) {
-            let detail = "a different request was applied under this Idempotency-Key, at \
-                          `position`. If this was meant as its retry, the command has already \
-                          happened, so do not repeat it under another key";
-            return Err(Kind::KeyReused.because(detail).at(at));
+            return Err(key_reused(at));
         }
         // No typed reply is empty.
         if replay.reply.is_empty() {
@@ -135,6 +137,13 @@ async fn is_known(
         Err(ProposeError::SessionExpired { .. }) => Ok(false),
         Err(error) => Err(explain(node, error)),
     }
+}
+
+fn key_reused(first: Position) -> Problem {
+    let detail = "a different request was applied under this Idempotency-Key, at \
+                  `position`. If this was meant as its retry, the command has already \
+                  happened, so do not repeat it under another key";
+    Kind::KeyReused.because(detail).at(first)
 }
 
 /// Calls members by their names, as `status` does.

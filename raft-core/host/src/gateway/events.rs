@@ -1,9 +1,9 @@
 //! The form of server-sent events.
 
 use axum::body::Body;
-use axum::http::Method;
 use axum::http::header::ACCEPT;
 use axum::http::request::Parts;
+use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use raft_core::Position;
 
@@ -21,6 +21,12 @@ impl EventReader {
         let is_one = head.method == Method::GET && text(ACCEPT.as_str())? == "text/event-stream";
         is_one
             .then(|| EventReader { last_id: text("last-event-id").and_then(|it| it.parse().ok()) })
+    }
+
+    /// Returns whether it should come back after a status. A new reader learns of its limit.
+    pub(super) fn should_retry(&self, status: StatusCode) -> bool {
+        status == StatusCode::SERVICE_UNAVAILABLE
+            || (status == StatusCode::TOO_MANY_REQUESTS && self.last_id.is_some())
     }
 
     /// Answers with a passing failure. Such a client gives up for good at any status but 200.

@@ -36,6 +36,8 @@ pub(super) struct Progress {
     /// Number of commands that it has begun, and of those that have certainly changed nothing.
     pub(super) commands: u32,
     pub(super) commands_without_effect: u32,
+    /// The first failure of a command with a key.
+    pub(super) failure: Option<Problem>,
     /// End of its longest wait.
     waits_until: Instant,
 }
@@ -54,6 +56,7 @@ impl Exchange {
             pool,
             position: None,
             commands: 0,
+            failure: None,
             commands_without_effect: 0,
             waits_until: Instant::now(),
         };

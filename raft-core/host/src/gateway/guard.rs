@@ -96,17 +96,24 @@ pub(super) async fn guard(
         }
     }
     passage.visit.status = Some(response.status());
+    let is_limited = problem.iter().any(|it| it.status() == StatusCode::TOO_MANY_REQUESTS);
+    if is_limited {
+        // The delay must hold no slot that other requests need.
+        passage.exchange = None;
+        passage.slot = None;
+    }
     let slot = passage.slot();
     // Strangers' connections must not evict a feed. One that is not read still ends.
     if !is_feed {
         slot.mark_waiting();
     }
-    match (problem.as_ref().map(Problem::status), problem.zip(reader)) {
-        (Some(StatusCode::TOO_MANY_REQUESTS), _) => sleep(REFUSAL_DELAY).await,
-        (Some(StatusCode::SERVICE_UNAVAILABLE), Some((problem, reader))) => {
-            response = reader.put_off(&problem);
-        }
-        _ => {}
+    if is_limited {
+        sleep(REFUSAL_DELAY).await;
+    }
+    if let Some((problem, reader)) = problem.zip(reader)
+        && reader.should_retry(problem.status())
+    {
+        response = reader.put_off(&problem);
     }
     track_response(response, slot)
 }

@@ -11,17 +11,20 @@ use raft_core::{Answer, ReadLevel};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::gateway::answered::Answered;
 use crate::gateway::canonical::canonical;
-use crate::gateway::exchange::{CHECK_INTERVAL, Exchange};
+use crate::gateway::exchange::{CHECK_INTERVAL, Exchange, too_many};
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::state::Gateway;
 use crate::settings::duration;
 
 /// Longest wait.
 const WAIT_MAX: Duration = Duration::from_mins(10);
+
+/// Largest body of a request that waits, in bytes. It stays in memory for all that time.
+const WAITING_BODY_BYTES: usize = 64 << 10;
 
 /// Number of checks in a row that end a wait if the node is not ready. An election takes fewer.
 const UNREADY_CHECKS: u32 = 3;
@@ -47,6 +50,7 @@ pub(super) struct Question<'a> {
     pub(super) exchange: &'a Exchange,
     pub(super) query: Bytes,
     pub(super) level: ReadLevel,
+    pub(super) body_bytes: usize,
 }
 
 impl Level {
@@ -96,9 +100,12 @@ impl Question<'_> {
         if limit > WAIT_MAX {
             return Err(Kind::BadRequest.because("a query can wait for at most 10 minutes"));
         }
+        if self.body_bytes > WAITING_BODY_BYTES {
+            return Err(Kind::TooLarge.because("a request that waits may have at most 64 KiB"));
+        }
         let Exchange { gateway, caller, .. } = self.exchange;
         let end = Instant::now() + limit;
-        let mut found = self.ask().await?;
+        let mut found = self.ask_in_turn().await?;
         loop {
             match decode(&found)? {
                 answer if is_awaited(&answer.value) || Instant::now() >= end => return Ok(answer),
@@ -115,11 +122,20 @@ impl Question<'_> {
             found = match changed {
                 Some(changed) => changed,
                 // Only the read level shows that this node has missed nothing.
-                None => self.ask().await?,
+                None => self.ask_in_turn().await?,
             };
             self.exchange.check_token()?;
             self.exchange.note_answer(found.position);
         }
+    }
+
+    /// A caller may have far more waits than requests, so only some of them read at a time.
+    async fn ask_in_turn(&self) -> Result<Answer<Bytes>, Problem> {
+        let Exchange { gateway, caller, .. } = self.exchange;
+        let turns = gateway.quotas.reads_of_waits(caller);
+        let turn = timeout(gateway.timeout, turns.acquire()).await;
+        let _turn = turn.map_err(|_| too_many("waits"))?;
+        self.ask().await
     }
 
     async fn ask(&self) -> Result<Answer<Bytes>, Problem> {

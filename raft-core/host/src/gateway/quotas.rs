@@ -19,6 +19,9 @@ const BURST: Duration = Duration::from_secs(1);
 /// Longest advised pause. A retry must come well within the life of its key.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
+/// Number of a caller's waiting queries that may do their first or last read at a time.
+const READS_OF_WAITS: usize = 16;
+
 /// What a caller keeps open. Each kind has slots of its own.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pool {
@@ -41,6 +44,7 @@ struct Account {
     /// Time at which the admitted requests would be over if they had come at the permitted rate.
     spent_until: Instant,
     open: [Option<Arc<Semaphore>>; 3],
+    reads_of_waits: Arc<Semaphore>,
     /// When each of its idempotency keys was new, oldest first.
     keys: VecDeque<Instant>,
 }
@@ -85,6 +89,10 @@ impl Quotas {
         place.map_err(|_| self.refuse(pool.name(), &format!("have {limit} open {}", pool.name())))
     }
 
+    pub(super) fn reads_of_waits(&self, caller: &Caller) -> Arc<Semaphore> {
+        self.with_account(caller, |account| Arc::clone(&account.reads_of_waits))
+    }
+
     /// Counts a new key for its `life`. Fails with the time until the caller has room again.
     pub(super) fn count_key(&self, caller: &Caller, life: Duration) -> Result<(), Duration> {
         let Some(limit) = self.keys else { return Ok(()) };
@@ -125,6 +133,7 @@ impl Quotas {
         work(accounts.entry(caller.name().into()).or_insert_with(|| Account {
             spent_until: Instant::now(),
             open: self.open.map(|limit| Some(Semaphore::new(limit? as usize).into())),
+            reads_of_waits: Semaphore::new(READS_OF_WAITS).into(),
             keys: VecDeque::new(),
         }))
     }

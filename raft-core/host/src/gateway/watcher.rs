@@ -23,7 +23,10 @@ const PAUSE_FACTOR: u32 = 9;
 const PAUSE_MIN: Duration = Duration::from_millis(2);
 
 /// A turn can also be long because the state machine was busy with something else.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+/// Longest part of a pause for which the other callers wait too.
+const SHARED_PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// Maximum number of queries in a turn.
 const TURN_QUERIES: usize = 512;
@@ -119,7 +122,11 @@ impl Turns {
         }
         *owed += began.elapsed() * PAUSE_FACTOR;
         if *owed >= PAUSE_MIN {
-            sleep(std::mem::take(&mut *owed).min(PAUSE_MAX)).await;
+            let pause = std::mem::take(&mut *owed).min(PAUSE_MAX);
+            let whole = sleep(pause);
+            sleep(pause.min(SHARED_PAUSE_MAX)).await;
+            drop(owed);
+            whole.await;
         }
     }
 }

@@ -23,6 +23,9 @@ async fn a_token_has_its_share_of_requests_waits_and_feeds_and_metrics_always_an
     let feed = acme.get("/events").feed().await;
     assert_limited(acme.get("/v1/changes").await, "--token-feeds");
     beta.get("/v1/changes").feed().await;
+    let again = acme.get("/v1/changes").header("accept", "text/event-stream");
+    let mut again = again.header("last-event-id", "T0-I0").feed().await;
+    assert_eq!(again.next().await.unwrap()["code"], "too_many_requests");
     drop(feed);
     acme.get("/v1/changes").feed().await;
 

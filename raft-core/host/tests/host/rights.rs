@@ -55,6 +55,11 @@ async fn an_own_route_applies_its_commands_once_and_admits_what_it_has_done() {
     let late = acme.post("/add", &[4, 0]).await;
     assert_eq!((late.status.as_u16(), &late.body["may_have_happened"]), (504, &json!(true)));
     assert_eq!(acme.post("/ask", &sum("acme")).await.body["value"]["1"], 7);
+
+    let one = add("acme", 1);
+    assert_eq!(acme.post("/press-on", &[&one]).key("p").await.value::<u64>(), 8);
+    assert_eq!(acme.post("/press-on", &[&one, &one]).key("p").await.body["code"], "key_reused");
+    assert_eq!(acme.post("/ask", &sum("acme")).await.body["value"]["1"], 8);
     service.stop().await;
 }
 

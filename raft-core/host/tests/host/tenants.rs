@@ -87,6 +87,15 @@ async fn add_each(call: Call) -> Result<Answered<u64>, Problem> {
     last
 }
 
+/// Sends each command, whatever has become of the earlier ones.
+async fn press_on(call: Call) -> Result<Answered<u64>, Problem> {
+    let mut last = Err(Problem::bad_request("there is no command"));
+    for command in call.json::<Vec<Add>>()? {
+        last = call.command(&command).await;
+    }
+    last
+}
+
 async fn reach(call: Call) -> Result<Answered<u64>, Problem> {
     let goal: u64 = call.json()?;
     let own = sum(call.caller().name());
@@ -109,6 +118,7 @@ pub(crate) fn host() -> HostBuilder<OnDisk<Sums>> {
             let add = Router::new().route("/add", post(add_each));
             add.clone()
                 .nest("/nested", add)
+                .route("/press-on", post(press_on))
                 .route("/reach", post(reach))
                 .route("/ask", post(async |call: Call| call.query(&call.json()?).await))
                 .route("/events", get(Call::changes))

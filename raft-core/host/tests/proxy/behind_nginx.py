@@ -110,7 +110,9 @@ class Market:
         return Path(f"{name}.out").read_text().split("\n")[:-1]
 
     def await_more(self, names: list[str]) -> None:
-        for name, enough in {name: len(self.lines(name)) + 100 for name in names}.items():
+        """Waits for more sales of each buyer than it can have under way."""
+        goals = {name: len(self.lines(name)) + (5 if name in ("python", "node") else 100) for name in names}
+        for name, enough in goals.items():
             wait_for(f"progress of {name}", lambda: len(self.lines(name)) >= enough)
 
     def close(self, buyers: list[str]) -> None:
