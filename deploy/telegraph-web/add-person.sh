@@ -98,13 +98,15 @@ YAML
 add() {
   local name=${1,,} invitation=$2 host=${3:-} before port line advice
   [[ $name$host != *[[:space:]]* && -n $name ]] || fail "NAME and HOST must be one word each" 2
-  before=$(people)
-  line=$(awk -v name="$name" '$1 == name' <<<"$before")
+  before=$([[ ! -f people.txt ]] || cat people.txt)
+  line=$(people | awk -v name="$name" '$1 == name')
+  local remedy="they get a link from: ${tool[*]} exec person-$name /telegraph browsers pair phone"
   if [[ -z $line ]]; then
     host=${host:-$name.$own_host}
-    port=$(awk -v last="$own_port" '$3 > last { last = $3 } END { print last + 1 }' <<<"$before")
+    port=$(people | awk -v last="$own_port" '$3 > last { last = $3 } END { print last + 1 }')
     while [[ -n $(ss -Hltn "sport = :$port" 2>/dev/null) ]]; do ((port++)); done
     line="$name ${host,,} $port"
+    remedy="add the line \"$line\" to people.txt and use --apply, or delete the volume profile-$name"
     { people; echo "$line"; } | check
     { [[ -z $before ]] || echo "$before"; echo "$line"; } >people.txt
   elif [[ -n $host && $line != *" ${host,,} "* ]]; then
@@ -114,7 +116,7 @@ add() {
   if ! advice=$(compose run --rm -T "person-$name" browsers invite "$name" --invitation="$invitation"); then
     echo "$before" >people.txt
     write_settings
-    fail "nobody was added. A person with an account gets a link from: ${tool[*]} exec person-$name /telegraph browsers pair phone"
+    fail "nobody was added. If $name has an account here, $remedy"
   fi
   # The others' clients keep running, because a restart would take them offline.
   compose up --detach "person-$name" caddy >&2

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
@@ -13,7 +14,7 @@ use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::client::invitation::ClusterLink;
-use telegraph_sdk::error::ClientError;
+use telegraph_sdk::error::{AUTHENTICATION, ClientError};
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::password::Password;
@@ -22,6 +23,9 @@ use telegraph_sdk::trust::Trust;
 
 use crate::app::{App, Open};
 use crate::failure::{Failure, Outcome};
+
+/// Pause before a stored password is tried again. It keeps below the managers' limit on logins.
+const RETRY: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -170,6 +174,23 @@ pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientE
     start(app, open_profile(options.clone()).await?, password, false).await
 }
 
+/// Returns `true` if the managers have not said whether a password is right.
+pub(super) fn is_unchecked(error: &ClientError) -> bool {
+    matches!(error, ClientError::Managers(_)) && error.exit_code() != AUTHENTICATION
+}
+
+/// Tries a stored password until the managers decide, or a browser unlocks. Never returns.
+pub(super) async fn keep_trying(app: &App, password: Option<Password>) {
+    while let Some(password) = &password {
+        tokio::time::sleep(RETRY).await;
+        let is_waiting = app.current().online.is_none() && !app.current().has_ended;
+        if !is_waiting || !unlock(app, password).await.is_err_and(|it| is_unchecked(&it)) {
+            break;
+        }
+    }
+    std::future::pending().await
+}
+
 /// Goes online, with the local page locked or open.
 pub(super) async fn start(
     app: &App,
@@ -185,7 +206,12 @@ pub(super) async fn start(
         Err(ClientError::WrongPassword) if !client.whoami().await?.logged_in => {}
         // The stored password of a host may have been updated while it was not running.
         Err(ClientError::WrongPassword) if app.settings.remote.is_some() => {
-            client.login(None, password).await.map_err(|_| ClientError::WrongPassword)?;
+            client.login(None, password).await.map_err(|error| match error {
+                ClientError::Managers(ManagerError::WrongCredentials(_)) => {
+                    ClientError::WrongPassword
+                }
+                other => other,
+            })?;
             return app.start(client, is_locked).await;
         }
         Err(ClientError::NotLoggedIn | ClientError::Managers(ManagerError::SessionEnded(_))) => {}

@@ -44,6 +44,7 @@ use telegraph_interface::text::language::phrase;
 use telegraph_sdk::error::{AUTHENTICATION, CONFLICT};
 use telegraph_sdk::local_file::failed;
 use telegraph_sdk::options::Options;
+use telegraph_sdk::password::Password;
 use telegraph_sdk::profile::Profile;
 pub use telegraph_web::remote::RemoteUrl;
 
@@ -129,14 +130,10 @@ async fn follow_profile(
             let server = server::bind(&profile, settings.port, &report).await?;
             let app = Arc::new(App::new(options, settings.clone()));
             let remote = remote::listen(&app, &report).await?;
+            let mut unchecked = None;
             match password.take() {
                 Some(password) if is_first => {
-                    match Box::pin(entry::unlock(&app, &password)).await {
-                        Err(error) if remote.is_some() && error.exit_code() == AUTHENTICATION => {
-                            report(Event::PasswordRefused(CommandError::from(error).to_string()));
-                        }
-                        outcome => outcome?,
-                    }
+                    unchecked = unlock_at_start(&app, password, &report).await?
                 }
                 Some(password) => match Box::pin(entry::succeed_host(&app, &password)).await {
                     Err(error) if settings.is_unattended && error.exit_code() == AUTHENTICATION => {
@@ -152,6 +149,7 @@ async fn follow_profile(
                 () = server::serve(server, &app, &report) => End::Quit,
                 () = &mut until => End::Quit,
                 () = Box::pin(remote::serve(remote, &app)) => End::Quit,
+                () = Box::pin(entry::keep_trying(&app, unchecked)) => End::Quit,
                 () = hosting::appears(&app), if settings.remote.is_none() => End::Moved,
             };
             report_unfinished(&app, &report).await;
@@ -166,6 +164,27 @@ async fn follow_profile(
         }
         (is_first, settings.opens_browser, settings.cluster_link) = (false, false, None);
     }
+}
+
+/// Goes online with a stored password. A remote web UI is served even if that fails. Returns the
+/// password if it is to be tried again.
+async fn unlock_at_start(
+    app: &App,
+    password: Password,
+    report: impl Fn(Event),
+) -> Result<Option<Password>, CommandError> {
+    let is_remote = app.settings.remote.is_some();
+    match Box::pin(entry::unlock(app, &password)).await {
+        Err(error) if is_remote && error.exit_code() == AUTHENTICATION => {
+            report(Event::PasswordRefused(CommandError::from(error).to_string()));
+        }
+        Err(error) if is_remote && entry::is_unchecked(&error) => {
+            report(Event::PasswordUnchecked(CommandError::from(error).to_string()));
+            return Ok(Some(password));
+        }
+        outcome => outcome?,
+    }
+    Ok(None)
 }
 
 /// Reports what is held up when the client goes offline.

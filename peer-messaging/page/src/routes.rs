@@ -173,12 +173,15 @@ pub(super) async fn follow(
         let (epoch, is_locked) = view(&stage);
         let reporting = async {
             let _ = page.send(json!({ "epoch": epoch })).await;
-            if is_locked {
-                let _ = page.send(json!({ "status": view::remote::status(&stage) })).await;
-            }
-            match &stage.online {
-                Some(online) => report(online, is_locked, page).await,
-                None => std::future::pending().await,
+            let news = async {
+                match &stage.online {
+                    Some(online) => report(online, is_locked, page).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                () = news => {}
+                () = report_status(&stage, page), if is_locked => {}
             }
         };
         tokio::select! {
@@ -216,6 +219,18 @@ async fn report(online: &Online, is_locked: bool, page: &mpsc::Sender<Value>) {
         }
     };
     tokio::join!(changes, arrivals);
+}
+
+async fn report_status(stage: &Stage, page: &mpsc::Sender<Value>) {
+    let mut last = String::new();
+    loop {
+        let status = view::remote::status(stage);
+        if status != last {
+            let _ = page.send(json!({ "status": status })).await;
+            last = status;
+        }
+        tokio::time::sleep(COUNT_INTERVAL).await;
+    }
 }
 
 async fn count_unread(online: &Online, page: &mpsc::Sender<Value>) {

@@ -65,6 +65,8 @@ pub enum Event {
     PasswordRefused(String),
     /// The client goes offline with this number of recent files that are not fetched yet.
     Unfetched(usize),
+    /// The stored password needs the managers, which fail for this reason. It is tried again.
+    PasswordUnchecked(String),
 }
 
 /// Serves until the user quits in the page, or the session of an unattended program is ended.

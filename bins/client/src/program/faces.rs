@@ -51,6 +51,7 @@ pub(super) async fn page(
         Event::Undelivered(count) => {
             output::note(&format!("{} {}", t!("ui-waiting", count), t!("ui-quit-note")));
         }
+        Event::PasswordUnchecked(why) => output::note(&t!("ui-stored-unchecked", why)),
         Event::Unfetched(count) => output::note(&t!("ui-unfetched", count)),
         Event::Link(link) => {
             let event = serde_json::json!({ "event": "link", "link": link }).to_string();

@@ -70,7 +70,11 @@ async fn confirm(
     password: &Password,
 ) -> Outcome {
     let check = Box::pin(async {
-        Ok(attempt::check_running(online, password).await?.ok_or(ClientError::NotLoggedIn)?)
+        let access =
+            attempt::check_running(online, password).await?.ok_or(ClientError::NotLoggedIn)?;
+        // Unlike an unlock, this has lasting effects, which a former password must not have.
+        access.online.client.managers().account().await.map_err(ClientError::from)?;
+        Ok(access)
     });
     attempt::count(app, visitor, check).await.map(drop)
 }

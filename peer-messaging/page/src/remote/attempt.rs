@@ -48,6 +48,9 @@ impl From<ClientError> for Refusal {
             {
                 Self::Wrong
             }
+            ClientError::Managers(cause) if cause.is_proxy_refusal() => Self::Unchecked(
+                CommandError::new(error.exit_code(), phrase!("error-proxy-password")),
+            ),
             ClientError::Managers(ManagerError::Unavailable(_) | ManagerError::OutcomeUnknown) => {
                 Self::Unchecked(CommandError::new(error.exit_code(), phrase!("error-unchecked")))
             }

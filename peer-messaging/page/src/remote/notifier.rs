@@ -39,6 +39,8 @@ pub(super) enum Notice {
     Subscribed,
     Message,
     Offline,
+    /// Takes the place of a waiting notice that is no longer true.
+    Nothing,
 }
 
 pub(super) struct Notifier {
@@ -156,10 +158,19 @@ impl Sender {
     /// Posts a notice, unless the pairing or the subscription has ended, and stores the outcome.
     async fn deliver(&self, id: &str, notice: Notice) -> Result<(), PushError> {
         let Some(used) = self.subscription(id).await else { return Ok(()) };
-        let outcome = self.post(&used, notice).await;
+        let text = match notice {
+            Notice::Nothing => return Ok(()),
+            Notice::Subscribed => t!("ui-push-is-on"),
+            Notice::Message => t!("ui-new-message"),
+            Notice::Offline => t!("ui-push-offline"),
+        };
+        let outcome = self.post(&used, &text).await;
         let next = match &outcome {
             Ok(()) => Some(Subscription { problem: None, paused_until_unix_ms: 0, ..used.clone() }),
-            Err(PushError::Gone) => None,
+            Err(PushError::Gone) => {
+                tracing::warn!(target: LOG, "dropped a push subscription that is over or unlisted");
+                None
+            }
             Err(PushError::Paused { why, pause }) => Some(Subscription {
                 problem: Some(why.clone()),
                 paused_until_unix_ms: unix_ms() + pause.as_millis() as u64,
@@ -190,15 +201,10 @@ impl Sender {
         outcome
     }
 
-    async fn post(&self, to: &Subscription, notice: Notice) -> Result<(), PushError> {
+    async fn post(&self, to: &Subscription, text: &str) -> Result<(), PushError> {
         // The list may have changed since the browser subscribed.
         let endpoint = self.remote.push_services.admit(&to.endpoint.0).ok_or(PushError::Gone)?;
-        let text = match notice {
-            Notice::Subscribed => t!("ui-push-is-on"),
-            Notice::Message => t!("ui-new-message"),
-            Notice::Offline => t!("ui-push-offline"),
-        };
-        let body = encrypt(&to.keys, &text).ok_or(PushError::Gone)?;
+        let body = encrypt(&to.keys, text).ok_or(PushError::Gone)?;
         let passing = |error: CommandError| PushError::Passing(error.message);
         let signer = Signer::of(&self.browsers).await.map_err(passing)?;
         let authorization = signer.authorize(&endpoint, &self.remote.url).map_err(passing)?;

@@ -38,19 +38,22 @@ pub(super) struct Previews {
 
 struct Preview {
     original_hash: [u8; 32],
-    /// `None` for a picture that the decoder has failed on, which is not tried again.
+    /// Empty for a damaged picture. `None` if the process has failed, which is not tried again.
     jpeg: Option<Vec<u8>>,
 }
 
 /// Reads a picture from stdin, and writes its preview to stdout. This is all that the process of
 /// [`Remote::preview_command`](crate::Remote::preview_command) does; it must exit afterwards.
 ///
-/// Fails for a picture that is damaged, does not fit in memory, or takes over 50 seconds.
+/// Writes nothing for a damaged picture. Fails without enough memory, and after 50 seconds.
 pub async fn write_preview() -> Result<(), CommandError> {
     // If memory runs out, Linux then ends this process rather than the client.
     let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
     let decoding = tokio::time::timeout(TIMEOUT, blocking(|| picture::preview(io::stdin())));
-    let jpeg = decoding.await.map_err(|_| ClientError::NotAPicture)??;
+    let jpeg = match decoding.await.map_err(|_| ClientError::Stopped)? {
+        Err(ClientError::NotAPicture) => Vec::new(),
+        outcome => outcome?,
+    };
     let written = io::stdout().write_all(&jpeg).and_then(|()| io::stdout().flush());
     written.map_err(|error| CommandError::output(&error))
 }
@@ -69,13 +72,20 @@ pub(super) async fn serve(
     let known = kept.iter().position(|it| it.original_hash == original_hash);
     let jpeg = match known.and_then(|at| kept.remove(at)) {
         Some(known) => known.jpeg,
-        None => blocking(move || convert(command, &original).map_err(ClientError::Output)).await?,
+        None => {
+            let copy = original.clone();
+            blocking(move || Ok(convert(command, &copy).ok().flatten())).await?
+        }
     };
     if kept.len() == KEPT {
         kept.pop_front();
     }
     kept.push_back(Preview { original_hash, jpeg: jpeg.clone() });
-    Ok(jpeg.ok_or(ClientError::NotAPicture)?)
+    match jpeg {
+        Some(jpeg) if jpeg.is_empty() => Err(ClientError::NotAPicture.into()),
+        // A host that lacks time or memory must not hide a good picture.
+        jpeg => Ok(jpeg.unwrap_or(original)),
+    }
 }
 
 impl Previews {

@@ -44,6 +44,7 @@ pub(super) async fn watch(app: &App, notifier: &Notifier) {
 
 async fn follow(online: &Online, notifier: &Notifier, is_start: bool) {
     let mut arrivals = online.arrivals.subscribe();
+    notifier.notify(Notice::Nothing, None).await;
     // Contacts deliver what has waited as soon as the client is back, before anything listens here.
     if is_start && has_unread(online, |_| true).await {
         notifier.notify(Notice::Message, None).await;

@@ -1,6 +1,7 @@
 //! Forms and dialogs of the remote web UI.
 
 use maud::{Markup, html};
+use peer_messaging::reach::Proxy;
 use serde_json::{Value, json};
 use telegraph_interface::text::language::t;
 use telegraph_interface::view::online::Online;
@@ -60,9 +61,14 @@ pub(crate) fn proxy_texts() -> Value {
 
 /// Tells a locked browser whether messages arrive.
 pub(crate) fn status(stage: &Stage) -> String {
-    match stage.online.as_ref().is_some_and(|it| !it.ended.is_cancelled()) {
-        true => t!("ui-remote-locked"),
-        false => t!("ui-remote-offline"),
+    let Some(online) = stage.online.as_ref().filter(|it| !it.ended.is_cancelled()) else {
+        return t!("ui-remote-offline");
+    };
+    let relays = online.messenger.homes();
+    let has_lost_relays = !relays.is_empty() && relays.iter().all(|it| it.problem.is_some());
+    match has_lost_relays || Proxy::check_password().is_err() {
+        true => t!("ui-remote-doubtful"),
+        false => t!("ui-remote-locked"),
     }
 }
 

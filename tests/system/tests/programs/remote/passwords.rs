@@ -99,6 +99,8 @@ impl<'a> Story<'a> {
         self.host.program.signal("CONT");
         self.is_throttled_but_not_revoked(&self.new);
         let open = self.phone.enter(&json!({ "password": self.old }));
+        let another = json!({ "browser": "another", "password": self.old });
+        assert_eq!(open.post("/api/pair-browser", &another).1["code"], "error-unchecked");
         self.signal_manager("CONT");
         assert!(comes_true(|| open.status("GET /api/list") == 423));
         self.old_password_counts();
