@@ -22,7 +22,8 @@ from nodes import NODES, leader_of_all, seats, start, wait_for
 
 HERE = Path(__file__).parent
 PROXY = "http://127.0.0.1:8000"
-FLAGS = "--own-network 127.0.0.1/32=unlimited --token-rate 100 --token-requests 80"
+# With the usual timeouts, unoptimised nodes on a busy machine lose their leader again and again.
+FLAGS = "--own-network 127.0.0.1/32=unlimited --token-rate 100 --token-requests 80 --max-round-trip 1s"
 
 
 def post(path: str, body: Any, key: str = "") -> Any:
