@@ -83,6 +83,11 @@ impl Tokens {
         self.with_hash(&Sha256::digest(token).into())
     }
 
+    /// Returns whether the file has this text where a hash belongs. Both have 64 hex digits.
+    pub(crate) fn lists_as_hash(&self, token: &str) -> bool {
+        raft_core_input::fingerprint(token).is_some_and(|hash| self.with_hash(&hash).is_some())
+    }
+
     /// Returns what the token of an earlier request grants now.
     pub(crate) fn renew(&self, caller: &Caller) -> Option<Caller> {
         self.with_hash(&caller.0.hash)

@@ -239,6 +239,10 @@ fn authenticate(gateway: &Gateway, headers: &HeaderMap) -> Result<Caller, Proble
     let token = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|it| it.1);
     gateway.tokens.find(token.unwrap_or_default().trim()).ok_or_else(|| {
         Kind::Unauthorized.because(match token {
+            Some(token) if gateway.tokens.lists_as_hash(token) => {
+                "this node does not know the token, but has it as a hash; the caller needs what \
+                 `token add` prints, and the token file what it writes"
+            }
             Some(_) => "this node does not know the token; check it, or ask the operator for one",
             None => "send a token in the header `Authorization: Bearer TOKEN`",
         })

@@ -15,6 +15,8 @@ async fn a_running_node_follows_its_tokens_and_certificates() {
         Feed::open(node.get("/v1/changes")).await,
         fs::read_to_string(site.path("tokens")).unwrap(),
     );
+    let hash = saved.split_whitespace().last().unwrap();
+    refused(node.client.get(format!("{}/who", node.url)).bearer_auth(hash), 401, "as a hash").await;
     let next = site.ok("token add all --another --tokens tokens");
     site.ok("token revoke all --older --tokens tokens");
     assert_eq!(feed.next().await.1["code"], "unauthorized");
