@@ -82,6 +82,7 @@ impl<S: Service> Application for Parts<S> {
             authority: "raft-core cluster authority",
             on_failed_rollback: |path, error| {
                 tracing::warn!(
+                    target: "raft_core_host::host",
                     path = %path.display(),
                     %error,
                     "failed to roll a file back after a failed certificate update; check that the \

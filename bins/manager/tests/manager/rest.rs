@@ -5,7 +5,9 @@ use telegraph_manager::{Access, ProblemKind, Route, routes};
 use telegraph_relay::{Relay, RelayConfig, RelayKey};
 
 use crate::cases::{Case, TestUsers, good_body, path_of, specific_cases};
-use crate::harness::{TestManager, TestResponse, alone, read_response};
+use crate::harness::{
+    LONG, TestEnvironment, TestManager, TestResponse, alone, leader, read_response, shut_down,
+};
 use crate::user::TestUser;
 
 /// Invalid request as it is sent, and the expected kind of failure.
@@ -296,7 +298,10 @@ async fn requests_are_named_and_operations_answered() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn alerts_and_dashboard_ask_for_metrics_that_exist() {
-    let (_environment, server) = alone().await;
+    // A manager that is alone has no metrics of its peers.
+    let environment = TestEnvironment::new(3, LONG);
+    let all = environment.start_all().await;
+    let server = &all[leader(&all).await];
     let page = server.client.get(format!("{}/metrics", server.base)).send().await.unwrap();
     let mut config = RelayConfig::at("127.0.0.1:0".parse().unwrap());
     config.operations_listen = None;
@@ -314,5 +319,5 @@ async fn alerts_and_dashboard_ask_for_metrics_that_exist() {
             assert!(is_late || page.contains(&format!("# TYPE {name} ")), "{name} in {file}");
         }
     }
-    server.manager.shutdown().await.unwrap();
+    shut_down(all).await;
 }
