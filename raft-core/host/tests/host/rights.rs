@@ -60,6 +60,11 @@ async fn an_own_route_applies_its_commands_once_and_admits_what_it_has_done() {
     assert_eq!(acme.post("/press-on", &[&one]).key("p").await.value::<u64>(), 8);
     assert_eq!(acme.post("/press-on", &[&one, &one]).key("p").await.body["code"], "key_reused");
     assert_eq!(acme.post("/ask", &sum("acme")).await.body["value"]["1"], 8);
+
+    // After a failure, only a request without a key goes on.
+    let after_a_refusal = [add("beta", 1), one];
+    assert_eq!(acme.post("/press-on", &after_a_refusal).key("q").await.status, 403);
+    assert_eq!(acme.post("/press-on", &after_a_refusal).await.value::<u64>(), 9);
     service.stop().await;
 }
 

@@ -4,7 +4,7 @@ use raft_core_host::testing::TestHost;
 use serde_json::{Value, json};
 use telegraph_test_support::until;
 
-use crate::support::{Site, operate, patiently, send, three};
+use crate::support::{Site, operate, patiently, refused, send, three};
 use crate::tenants::{ALL, add, host, start, sum, until_metric};
 
 fn waiting(time: &str, last: &Value) -> String {
@@ -37,6 +37,15 @@ async fn a_query_waits_for_its_own_change_and_takes_no_slot_from_requests() {
     acme.command(&add("acme", 3)).await.value::<u64>();
     assert_eq!(goal.await.unwrap().value::<u64>(), 6);
     service.stop().await;
+}
+
+#[tokio::test]
+async fn a_large_body_may_ask_but_not_wait() {
+    let site = Site::new("memory");
+    let node = site.dev("").await;
+    let padded = format!("\"All\"{}", " ".repeat(64 << 10));
+    patiently(node.post("queries", &padded)).await;
+    refused(node.post("queries?wait=1s", &padded), 413, "64 KiB").await;
 }
 
 #[tokio::test]
