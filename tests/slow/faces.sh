@@ -11,10 +11,10 @@ if ! command -v chromedriver >/dev/null && ! { apt-get update -qq &&
   exit 1
 fi
 
-# The remote web UI is tested behind both proxies.
+# The remote web UI is tested behind both proxies. Another ignored test of `programs` needs faketime.
 PATH=$PATH:/usr/sbin
-type caddy nginx openssl firefox-esr >/dev/null 2>&1 || { apt-get update -qq &&
-  apt-get install -y -qq --no-install-recommends caddy nginx openssl firefox-esr >/dev/null; }
+type faketime caddy nginx openssl firefox-esr >/dev/null 2>&1 || { apt-get update -qq &&
+  apt-get install -y -qq --no-install-recommends faketime caddy nginx openssl firefox-esr >/dev/null; }
 
 # Debian has no axe-core. This package carries version 4.12.1; only that script is used.
 python3 -m pip --version >/dev/null || apt-get install -y -qq python3-pip || true
