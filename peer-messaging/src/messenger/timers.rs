@@ -84,6 +84,8 @@ pub(super) async fn finish_deletions(context: &MessengerContext) -> Result<(), S
             context.report_stage(peer, id, DeliveryStage::Cancelled, false);
         }
         remove_expired(context).await?;
+        // A write that is done before it is polled does not let other work of this thread run.
+        tokio::task::yield_now().await;
     }
     Ok(())
 }
