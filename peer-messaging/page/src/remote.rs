@@ -81,7 +81,7 @@ pub(super) async fn serve(server: Option<RemoteServer>, app: &Arc<App>) {
         disconnected: t!("ui-remote-disconnected"),
         ..server::document()
     };
-    let notifier = Notifier::new(Browsers::of(&app.profile), remote.clone());
+    let notifier = Notifier::new(Browsers::of(&app.profile), remote.clone(), app.stage.subscribe());
     let previews = Previews::new(remote.preview_command.clone());
     let api = router(app.clone()).layer(Extension(notifier.clone())).layer(Extension(previews));
     let site = Site { document, assets: server::ASSETS, api };

@@ -12,13 +12,14 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use telegraph_interface::CommandError;
 use telegraph_interface::text::language::{phrase, t};
+use telegraph_interface::view::online::Online;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::unix_ms;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::app::Remote;
+use crate::app::{Remote, Stage};
 use crate::browsers::Browsers;
 use crate::browsers::record::{PushKeys, Subscription};
 use crate::failure::{Failure, Outcome};
@@ -59,6 +60,7 @@ struct Queue {
 struct Sender {
     browsers: Browsers,
     remote: Remote,
+    stage: watch::Receiver<Stage>,
 }
 
 /// A browser's `PushSubscription`.
@@ -106,8 +108,12 @@ async fn store(visitor: &Visitor, new: Option<Subscription>) -> Outcome {
 }
 
 impl Notifier {
-    pub(super) fn new(browsers: Browsers, remote: Remote) -> Arc<Self> {
-        Arc::new(Self { sender: Sender { browsers, remote }, queues: Mutex::default() })
+    pub(super) fn new(
+        browsers: Browsers,
+        remote: Remote,
+        stage: watch::Receiver<Stage>,
+    ) -> Arc<Self> {
+        Arc::new(Self { sender: Sender { browsers, remote, stage }, queues: Mutex::default() })
     }
 
     /// Queues a notice for each subscribed browser, or `only` for the one with that id.
@@ -151,6 +157,12 @@ impl Sender {
         }
     }
 
+    /// While a notice has waited, its conversation may have been read or muted.
+    async fn has_nothing_unread(&self) -> bool {
+        let Some(online) = self.stage.borrow().online.clone() else { return false };
+        !has_unread(&online, |_| true).await
+    }
+
     async fn subscription(&self, id: &str) -> Option<Subscription> {
         self.browsers.run(id, Browsers::get).await.ok()??.push
     }
@@ -161,6 +173,7 @@ impl Sender {
         let text = match notice {
             Notice::Nothing => return Ok(()),
             Notice::Subscribed => t!("ui-push-is-on"),
+            Notice::Message if self.has_nothing_unread().await => return Ok(()),
             Notice::Message => t!("ui-new-message"),
             Notice::Offline => t!("ui-push-offline"),
         };
@@ -210,4 +223,11 @@ impl Sender {
         let authorization = signer.authorize(&endpoint, &self.remote.url).map_err(passing)?;
         request::post(endpoint, authorization, body).await
     }
+}
+
+/// Returns `true` if one of the chosen conversations wants attention, and is not muted.
+pub(super) async fn has_unread(online: &Online, is_chosen: impl Fn(&str) -> bool) -> bool {
+    let all = online.conversations().await.unwrap_or_default();
+    let mut audible = all.iter().filter(|it| !it.muted && is_chosen(it.whom()));
+    audible.any(|it| it.is_request() || (it.is_accepted() && it.unread > 0))
 }

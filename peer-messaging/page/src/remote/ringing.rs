@@ -10,7 +10,7 @@ use telegraph_interface::view::online::{Arrival, Online};
 use tokio::time::{sleep, timeout};
 
 use crate::app::App;
-use crate::remote::notifier::{Notice, Notifier};
+use crate::remote::notifier::{Notice, Notifier, has_unread};
 
 /// Time in which an open page marks a message as read. No phone rings for such a message.
 const READING_TIME: Duration = Duration::from_secs(2);
@@ -62,11 +62,4 @@ async fn follow(online: &Online, notifier: &Notifier, is_start: bool) {
             notifier.notify(Notice::Message, None).await;
         }
     }
-}
-
-/// Returns `true` if one of the chosen conversations wants attention, and is not muted.
-async fn has_unread(online: &Online, is_chosen: impl Fn(&str) -> bool) -> bool {
-    let all = online.conversations().await.unwrap_or_default();
-    let mut audible = all.iter().filter(|it| !it.muted && is_chosen(it.whom()));
-    audible.any(|it| it.is_request() || (it.is_accepted() && it.unread > 0))
 }

@@ -73,8 +73,11 @@ fn a_push_holds_up_nothing_respects_muting_and_ends_with_the_pairing() {
     service.take().answer(TAKEN);
     // A stranger's request rings, too.
     send();
-    service.take().answer(TAKEN);
+    let refused = service.take();
     site.ok("alice", &["conversation", "bob", "--mute=on"]);
+    // That notice is not repeated after the muting.
+    refused.answer("500 Internal Server Error");
+    service.assert_silence();
     site.ok("alice", &["accept", "bob"]);
     send();
     service.assert_silence();
