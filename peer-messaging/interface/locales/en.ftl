@@ -642,6 +642,7 @@ ui-not-opened = You went on meanwhile, so the conversation with { $with } was no
 ## Invitation links
 
 invite-advice = Send this line to your friend, who installs Telegraph and runs it in a terminal. Their first message reaches you as a request.
+invite-open = Anybody who reaches this server can create an account, also without an invitation.
 invite-local = This link probably works only on this machine or its network. For a friend elsewhere, give a server's public address with --address.
 error-link = that is not a complete contact link or invitation link: copy all of one link, from "telegraph:" on, in quotes
 error-code-needed = this server admits newcomers only with a code: ask the server's operator for one (`telegraph-manager account invite`), and add --invitation CODE

@@ -953,6 +953,7 @@ help-invite--invitation = Código de quien administra el servidor, donde haga fa
 help-invite--address = Dirección en la que la otra persona alcanza un servidor, si no es la tuya. Se puede repetir
 help-web--link = Enlace de invitación que te enviaron
 invite-advice = Envía esta línea a la otra persona, que instala Telegraph y la ejecuta en una terminal. Su primer mensaje te llega como solicitud.
+invite-open = Cualquiera que llegue a este servidor puede crear una cuenta, incluso sin invitación.
 invite-local = Es probable que este enlace solo funcione en este equipo o en su red. Para alguien de fuera, indica la dirección pública de un servidor con --address.
 error-code-needed = este servidor solo admite cuentas nuevas con un código: pídelo a quien administra el servidor (`telegraph-manager account invite`) y añade --invitation CÓDIGO
 error-not-a-code = Código de invitación no válido: solo debe tener los caracteres de 0 a 9 y de a a f. Cópialo otra vez.

@@ -34,6 +34,7 @@ fn is_refused(who: &Person, arguments: &[&str], words: &str) {
 async fn a_link_with_a_code_admits_one_person_who_then_has_the_inviters_key() {
     let (mut site, open) = Site::running().await;
     let (alice, bob) = (registered(&site, "alice"), person(&site, "bob"));
+    assert!(String::from_utf8_lossy(&alice.does(&["invite"]).stdout).contains("Anybody who"));
     open.shutdown().await.unwrap();
     let without_code = link(&alice, &["--timeout", "1"]);
     is_refused(&bob, &["web", &without_code, "--timeout", "1"], "does not answer");
@@ -49,6 +50,7 @@ async fn a_link_with_a_code_admits_one_person_who_then_has_the_inviters_key() {
     let printed = alice.does(&["invite", "--invitation", &secret, "--address", &addresses]).stdout;
     let printed = String::from_utf8(printed).unwrap();
     assert!(printed.contains("█▀▀▀▀▀█") && printed.contains("only on this machine"), "{printed}");
+    assert!(!printed.contains("Anybody who"), "{printed}");
 
     is_refused(&bob, &["register", "alice", "--invitation", &printed], "taken");
     let joined = bob.does(&["register", "bob", "--invitation", &printed]);

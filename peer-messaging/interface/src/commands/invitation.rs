@@ -35,7 +35,8 @@ entries!(
     ) -> OneOf<InvitationLink> {
         let it = client.invite(invitation.map(Secret), &address).await?;
         let (link, managers) = (it.to_string(), it.managers().to_vec());
-        Ok(InvitationLink { link, managers, local: it.is_local() }.into())
+        let open = client.is_registration_open();
+        Ok(InvitationLink { link, managers, local: it.is_local(), open }.into())
     }
 
     fn InvitationLink(
@@ -43,11 +44,14 @@ entries!(
         managers: Vec<String>,
         /// True if no address looks as if it could be reached from the internet.
         local: bool,
+        /// True if the server has said that anybody can register, also without a link.
+        open: bool,
     ) -> String {
         let warning = if *local { t!("invite-local") + "\n" } else { String::new() };
+        let note = if *open { t!("invite-open") + "\n" } else { String::new() };
         // Capitals make a smaller QR code.
         let (code, advice) = (qr_code(&link.to_ascii_uppercase()), t!("invite-advice"));
-        format!("{code}\n{warning}{advice}\n\ntelegraph web {link}")
+        format!("{code}\n{warning}{note}{advice}\n\ntelegraph web {link}")
     }
 );
 

@@ -17,7 +17,10 @@ pub(super) async fn make(online: &Online, code: &str, address: &str) -> Outcome<
         address.split(',').filter(|it| !it.trim().is_empty()).map(String::from).collect();
     let made = online.client.invite(Some(Secret(code.into())), &addresses).await;
     let content = match made.map_err(Failure::from) {
-        Ok(invitation) => link(&invitation, code, address),
+        Ok(invitation) => html! {
+            (link(&invitation, code, address))
+            @if online.client.is_registration_open() { p { (t!("invite-open")) } }
+        },
         Err(Failure(error)) if error.code() == "error-code-needed" => html! {
             p { (t!("ui-invite-code-note")) }
             form .stack data-do="makeLink" {

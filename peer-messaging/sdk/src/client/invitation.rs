@@ -71,6 +71,13 @@ impl Client {
         }))
     }
 
+    /// Returns `true` if anybody can register, as far as the managers have said. [`Client::invite`]
+    /// asks them.
+    #[must_use]
+    pub fn is_registration_open(&self) -> bool {
+        self.managers().is_registration_open()
+    }
+
     /// Works like [`Client::register`], with the code of the link. If no account comes of it, the
     /// profile's files are as before. A used link gives [`ManagerError::Refused`] of the kind
     /// `invitation-needed`, and managers without the link's roster `roster-withheld`.

@@ -104,6 +104,7 @@ struct State {
     /// Known managers, the preferred one first.
     endpoints: Vec<Arc<Endpoint>>,
     cluster: Option<rest::Cluster>,
+    is_registration_open: bool,
     /// Addresses that the operator has chosen for clients.
     published: Vec<String>,
     /// Highest number of voters that any manager has reported for the cluster.
@@ -136,6 +137,7 @@ impl ManagerClient {
             tls,
             endpoints: Vec::new(),
             cluster: None,
+            is_registration_open: false,
             published: Vec::new(),
             voters: 0,
             token: None,

@@ -28,6 +28,10 @@ pub(crate) struct Described {
 }
 
 impl ManagerClient {
+    pub(crate) fn is_registration_open(&self) -> bool {
+        self.state().is_registration_open
+    }
+
     /// `GET /cluster`. Keeps the description.
     pub(crate) async fn describe(&self) -> Result<Described, ManagerError> {
         let described: Described = self.call(Self::read_call(&["cluster"])).await?;
@@ -38,6 +42,7 @@ impl ManagerClient {
         );
         self.adopt_authorities(&cluster.authorities);
         self.state().cluster = Some(cluster.clone());
+        self.state().is_registration_open = described.registration == "open";
         self.state().published =
             if described.published { cluster.managers.clone() } else { Vec::new() };
         self.expect_voters(cluster.voters);
