@@ -134,7 +134,8 @@ impl Node {
     /// Forms the cluster of `config.members`, or returns once the cluster exists. Call it on any or
     /// all members, also at the same time: all of them write the same first entry.
     ///
-    /// Returns at once on a node that already has entries, and on the only member of a list. A
+    /// Returns at once on a node that already has entries. The member that forms the cluster waits
+    /// for its first commit, but no longer than three times [`Config::connect_timeout`]. Before, a
     /// fresh node asks the other members and **waits without a timeout until all of them have
     /// answered in the same round** that they are fresh, too, or until one answers that it belongs
     /// to the cluster; the leader of that cluster then contacts this node. This way, some members
@@ -171,7 +172,12 @@ impl Node {
             return self.check_voters();
         }
         match engine.initialize(bootstrap::founders(members, &config.members)).await {
-            Ok(()) => Ok(()),
+            Ok(()) => {
+                // Only this run of the node knows what all founders can apply.
+                let settled = self.running.forward.proposer.founding.settled();
+                let _ = tokio::time::timeout(timeout.saturating_mul(3), settled).await;
+                Ok(())
+            }
             Err(FormError::Stopped) => Err(self.reason().into()),
             Err(FormError::Exists) => self.check_voters(),
         }

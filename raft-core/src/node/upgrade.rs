@@ -12,7 +12,8 @@ use crate::types::upgrade::{RULES, UpgradeError};
 impl Node {
     /// Switches all members to the [rules of 0.1.2](crate::guide::guarantees#idempotency-keys) for
     /// idempotency keys. A cluster whose founders all ran that release has them already, and the
-    /// call then writes nothing.
+    /// call then writes nothing, unless the member that formed it failed during
+    /// [`Node::bootstrap`].
     ///
     /// Call it on any member. Every member must answer, learners included. The call cannot be
     /// undone, and rules out a rollback: a release before 0.1.2 stops at this entry.

@@ -56,6 +56,12 @@ impl Founding {
         }
     }
 
+    /// Waits until this node has applied the entry, if one is to come.
+    pub(crate) async fn settled(&self) {
+        let mut applied = self.engine.applied();
+        let _ = applied.wait_for(|_| !self.is_open() || self.engine.has_new_rules()).await;
+    }
+
     pub(crate) fn is_open(&self) -> bool {
         self.is_open.load(Ordering::Relaxed)
     }

@@ -169,3 +169,14 @@ async fn a_key_does_not_age_while_its_command_waits_for_a_quorum_but_does_afterw
     assert!(!node.storage_health().lacks_room_for_keys);
     once(&node, 2).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_cluster_that_stops_right_after_it_is_formed_has_the_new_rules() {
+    let cluster = Cluster::prepare(1, |config| config.connect_timeout = TIMEOUT);
+    cluster.start_all().await;
+    cluster.node(1).bootstrap().await.unwrap();
+    cluster.halt(1).await;
+    cluster.start(1).await;
+    cluster.insist(1, "first").await;
+    assert!(cluster.node(1).is_upgrade_finished());
+}
