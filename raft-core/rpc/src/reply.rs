@@ -61,7 +61,12 @@ pub fn read_reply(reply: Option<Reply>, bytes: usize, version: u32) -> CallResul
                 ProposeError::VersionNotReadable { version, by: refused.node_ids }
             }
             Reason::SessionExpired => ProposeError::SessionExpired { proposed: false },
-            Reason::ReplyForgotten => ProposeError::ReplyForgotten,
+            Reason::ReplyForgotten => match refused.applied_at {
+                Some(raft::Position { term, index }) => {
+                    ProposeError::ReplyNotKept { position: Position { term, index } }
+                }
+                None => ProposeError::ReplyForgotten,
+            },
             Reason::Unspecified | Reason::OutcomeUnknown => unknown(&refused.detail),
         }),
         Some(Reply::Applied(_)) | None => Err(unknown("the member sent an empty reply")),
@@ -108,6 +113,10 @@ fn refused(error: &ProposeError) -> raft::ProposalRefused {
         ProposeError::LowDisk => Reason::LowDisk,
         ProposeError::SessionExpired { .. } => Reason::SessionExpired,
         ProposeError::ReplyForgotten => Reason::ReplyForgotten,
+        &ProposeError::ReplyNotKept { position: Position { term, index } } => {
+            refused.applied_at = Some(raft::Position { term, index });
+            Reason::ReplyForgotten
+        }
         ProposeError::Stopped { proposed: false, .. } => Reason::Stopped,
         // After any other error, the command may have been proposed.
         _ => Reason::OutcomeUnknown,
@@ -137,6 +146,7 @@ mod tests {
             ProposeError::VersionNotReadable { version: 2, by: vec![1, 3] },
             ProposeError::SessionExpired { proposed: false },
             ProposeError::ReplyForgotten,
+            ProposeError::ReplyNotKept { position: applied.position },
         ];
         for error in errors {
             let sent = format!("{error:?}");

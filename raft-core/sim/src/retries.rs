@@ -265,8 +265,11 @@ impl Service {
                     assert!(again.replayed, "a retry is applied again: buyer {}", sale.buyer);
                     assert_eq!((again.position, again.value), (sale.position, sale.reply));
                 }
-                Err(CommandError::Propose(ProposeError::ReplyForgotten))
-                    if nth < self.restored && sale.reply.len() > 2048 => {}
+                Err(CommandError::Propose(ProposeError::ReplyNotKept { position }))
+                    if nth < self.restored && sale.reply.len() > 2048 =>
+                {
+                    assert_eq!(position, sale.position);
+                }
                 Err(error) => panic!("a retry gets no reply: {error}"),
             }
             let other = buy(&node, sale.buyer, u64::MAX, TIMEOUT).await;

@@ -16,6 +16,8 @@ pub(crate) enum ProposalOutcome {
     Refused(SessionRejection),
     /// The key was already used, for this or another request, and had this reply.
     Compared(ComparedRequest, Bytes),
+    /// The same request was applied under the key at this position, and its reply is gone.
+    ReplyNotKept(Position),
 }
 
 /// How a request under a used key relates to the first one.
@@ -32,7 +34,7 @@ impl ProposalOutcome {
             ProposalOutcome::Replayed(_, reply) => ProposalOutcome::Compared(request, reply),
             // "Its reply is forgotten" would tell another request that it was applied.
             _ if !request.is_same => ProposalOutcome::Compared(request, Bytes::new()),
-            forgotten => forgotten,
+            _ => ProposalOutcome::ReplyNotKept(request.first),
         }
     }
 }
@@ -59,7 +61,9 @@ impl fmt::Display for ProposalOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ProposalOutcome::Applied(reply) => write!(f, "applied, reply of {} bytes", reply.len()),
-            ProposalOutcome::Replayed(position, _) => write!(f, "applied before, at {position}"),
+            ProposalOutcome::Replayed(position, _) | ProposalOutcome::ReplyNotKept(position) => {
+                write!(f, "applied before, at {position}")
+            }
             ProposalOutcome::Compared(request, _) => write!(f, "key used at {}", request.first),
             ProposalOutcome::Refused(rejection) => write!(f, "refused: {rejection:?}"),
         }

@@ -124,6 +124,7 @@ fn outcome(at: LogId, outcome: ProposalOutcome) -> Outcome {
             applied.is_same_request = Some(request.is_same);
             Ok(applied)
         }
+        ProposalOutcome::ReplyNotKept(position) => Err(ProposeError::ReplyNotKept { position }),
         ProposalOutcome::Refused(SessionRejection::Expired) => {
             Err(ProposeError::SessionExpired { proposed: false })
         }

@@ -110,6 +110,16 @@ pub enum ProposeError {
         /// Position of the first command.
         position: Position,
     },
+    /// A [`KeyedRequest`](crate::request::KeyedRequest) was applied before. Its reply was longer
+    /// than 2,048 bytes, and the leader does not keep it for subscribers.
+    #[error(
+        "the request was applied at {position}, but its reply is no longer kept; read the state to \
+         learn the result"
+    )]
+    ReplyNotKept {
+        /// Position of the command.
+        position: Position,
+    },
 }
 
 impl ProposeError {
@@ -118,7 +128,9 @@ impl ProposeError {
     #[must_use]
     pub fn may_have_happened(&self) -> bool {
         match self {
-            ProposeError::Timeout { .. } | ProposeError::ReplyForgotten => true,
+            ProposeError::Timeout { .. }
+            | ProposeError::ReplyForgotten
+            | ProposeError::ReplyNotKept { .. } => true,
             ProposeError::Stopped { proposed, .. } | ProposeError::SessionExpired { proposed } => {
                 *proposed
             }

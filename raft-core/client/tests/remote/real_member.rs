@@ -11,6 +11,7 @@ use raft_core::error::MachineError;
 use raft_core::membership::{Member, Role};
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
 use raft_core::{Config, Node, Tls};
+use raft_core_client::request::KeyedRequest;
 use raft_core_client::{Client, ClientConfig, ConnectError, ProposeError};
 use raft_core_discovery::Discovery;
 use tokio::time::timeout;
@@ -206,5 +207,24 @@ async fn a_key_takes_one_entry_once_a_member_has_set_limits() {
     assert_eq!(first.position.index, before + 1);
     let again = client.propose_once("key", "second", TIMEOUT).await.unwrap();
     assert_eq!((again.position, again.reply, again.replayed), (first.position, first.reply, true));
+    node.halt().await;
+}
+
+#[tokio::test]
+async fn a_retry_whose_reply_is_gone_learns_the_position() {
+    let directory = tempfile::tempdir().unwrap();
+    let tls = credentials();
+    let node = single_node(directory.path(), &tls).await;
+    let client = Client::connect(config(&node, &tls), TIMEOUT).await.unwrap();
+    let long = "x".repeat(3000);
+    let request = KeyedRequest::new("key", &long);
+    let first = client.propose_request(request, long.clone(), TIMEOUT).await.unwrap();
+    let again = client.propose_request(request, long.clone(), TIMEOUT).await;
+    assert!(
+        matches!(again, Err(ProposeError::ReplyNotKept { position }) if position == first.position),
+        "{again:?}"
+    );
+    let released = client.propose_once("key", long, TIMEOUT).await;
+    assert!(matches!(released, Err(ProposeError::ReplyForgotten)), "{released:?}");
     node.halt().await;
 }

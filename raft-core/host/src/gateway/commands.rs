@@ -110,7 +110,7 @@ async fn propose_once(
     let applied = node.try_propose_hashed(request, command, timeout).await;
     let may_be_new = match &applied {
         Ok(applied) => !applied.replayed,
-        Err(ProposeError::ReplyForgotten) => false,
+        Err(ProposeError::ReplyForgotten | ProposeError::ReplyNotKept { .. }) => false,
         Err(error) => error.may_have_happened(),
     };
     if counted.is_ok() && !may_be_new {

@@ -192,6 +192,9 @@ impl From<CommandError> for Problem {
                 "a command was applied under this key, but its reply was too long to keep; \
                  query the state to learn the result",
             ),
+            CommandError::Propose(ProposeError::ReplyNotKept { position }) => {
+                Problem::from(CommandError::Propose(ReplyForgotten)).at(*position)
+            }
             CommandError::Propose(ProposeError::KeyReused { position }) => {
                 Kind::KeyReused.because(&error).at(*position)
             }
