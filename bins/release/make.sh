@@ -55,14 +55,15 @@ FILES
 # Turns that directory into a .deb. The manifest is written here so that both have the same files.
 make_deb() {
   local name=$1 tree=$2 crate=${programs[$1]} unit=$2/lib/systemd/system/$1.service
-  local depends=\$auto service='' desktop='' assets
+  local depends=\$auto service='' recommends='' assets
   mv "$tree"/share/zsh/{site-functions,vendor-completions}
   [[ ! -d $tree/lib/sysusers.d ]] || depends+=', systemd | systemd-standalone-sysusers'
   if [[ -d $tree/share/applications ]]; then
     mkdir "$tree/lib"
     mv "$tree"/{share,lib}/systemd
-    desktop='recommends = "xdg-utils"'
+    recommends='recommends = "xdg-utils"'
   fi
+  [[ $name != telegraph-manager ]] || recommends='recommends = "ca-certificates"'
   if [[ -f $unit ]]; then
     mkdir "$tree/debian"
     sed 's|/usr/local/bin/|/usr/bin/|' "$unit" >"$tree/debian/$name.service"
@@ -88,7 +89,7 @@ extended-description = "Part of Telegraph, a peer-to-peer messenger with a repli
 section = "net"
 depends = "$depends"
 assets = [$assets]
-$desktop
+$recommends
 $service
 TOML
   CARGO_TARGET_DIR=$scratch/target cargo deb --manifest-path "$tree/Cargo.toml" --no-build --no-strip \

@@ -67,6 +67,7 @@ const SERVE_EXAMPLES: &str = "Examples:
 #[derive(Debug, Parser)]
 #[command(name = "telegraph-manager", version = raft_core::metric::build())]
 #[command(before_help = EXAMPLES, mut_subcommand("backups", with_backup_dir))]
+#[command(mut_subcommand("backup", with_recipients))]
 pub(crate) struct Program {
     #[command(subcommand)]
     command: Command,
@@ -91,6 +92,10 @@ impl Program {
 
 fn with_backup_dir(backups: clap::Command) -> clap::Command {
     backups.mut_arg(BACKUPS_PATH, |path| path.env("TELEGRAPH_BACKUP_DIR"))
+}
+
+fn with_recipients(backup: clap::Command) -> clap::Command {
+    backup.mut_arg("backup_recipients", |keys| keys.env("TELEGRAPH_BACKUP_RECIPIENTS"))
 }
 
 const HELP: [&str; 2] = ["--help", "-h"];

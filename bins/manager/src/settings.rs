@@ -2,6 +2,7 @@
 //! defaults.
 
 pub(crate) mod args;
+mod backups;
 mod exposure;
 pub(crate) mod file;
 pub(crate) mod flags;
@@ -14,7 +15,6 @@ mod required;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::Args;
 use raft_core_net::Limits;
@@ -23,7 +23,7 @@ use raft_core_ops::cli::assembly::{HostFlag, ScanFlag, spelling_in_use};
 use serde::Deserialize;
 use telegraph_service::certs::Files;
 use telegraph_service::telemetry::LogFormat;
-use telegraph_service::{BackupSchedule, ManagerConfig, RegistrationPolicy};
+use telegraph_service::{ManagerConfig, RegistrationPolicy};
 
 use crate::settings::file::{SettingsError, by_setting, read_toml};
 use crate::settings::flags::{ClusterFlag, DiscoveryListen, DurationFlag, OwnNetworkFlag};
@@ -203,14 +203,22 @@ pub(crate) struct Settings {
     /// Directory for scheduled backups. Setting it turns them on.
     #[arg(long, env = "TELEGRAPH_BACKUP_DIR", value_name = "DIR")]
     pub(crate) backup_dir: Option<PathBuf>,
+    /// Upload scheduled backups to `s3://BUCKET/PREFIX`, with the usual AWS variables. All managers
+    /// share it.
+    #[arg(long, env = "TELEGRAPH_BACKUP_URL", value_name = "URL")]
+    pub(crate) backup_url: Option<String>,
+    /// Encrypt all backups to these public keys from `age-keygen`, separated by commas.
+    #[arg(long, env = "TELEGRAPH_BACKUP_RECIPIENTS", value_name = "PUBLIC_KEYS")]
+    #[arg(value_delimiter = ',')]
+    pub(crate) backup_recipients: Vec<String>,
     /// Time between scheduled backups, at least 1m [default: 1d].
     #[arg(long, env = "TELEGRAPH_BACKUP_EVERY", value_name = "TIME")]
     pub(crate) backup_every: Option<DurationFlag>,
     /// Number of scheduled backups to keep [default: 7].
     #[arg(long, env = "TELEGRAPH_BACKUP_KEEP", value_name = "NUMBER")]
     pub(crate) backup_keep: Option<usize>,
-    /// With `true`, no new cluster is formed while --backup-dir holds backups. A manager without
-    /// data then waits for a running or restored cluster [default: false].
+    /// With `true`, no new cluster is formed while --backup-dir or --backup-url holds backups. A
+    /// manager without data then waits for a running or restored cluster [default: false].
     #[arg(long, env = "TELEGRAPH_WAIT_FOR_RESTORE", value_name = "BOOLEAN")]
     pub(crate) wait_for_restore: Option<bool>,
     /// Format of the logs: lines for people, or JSON [default: pretty].
@@ -287,6 +295,8 @@ impl Settings {
             relay_key: self.relay_key.or(other.relay_key),
             socket_dir: self.socket_dir.or(other.socket_dir),
             backup_dir: self.backup_dir.or(other.backup_dir),
+            backup_url: self.backup_url.or(other.backup_url),
+            backup_recipients: or(self.backup_recipients, other.backup_recipients),
             backup_every: self.backup_every.or(other.backup_every),
             backup_keep: self.backup_keep.or(other.backup_keep),
             wait_for_restore: self.wait_for_restore.or(other.wait_for_restore),
@@ -308,8 +318,7 @@ impl Settings {
         if self.is_listed() && searches {
             return Err(SettingsError::ListAndSearch);
         }
-        if self.backup_dir.is_none() && (self.backup_every.is_some() || self.backup_keep.is_some())
-        {
+        if !self.has_backups() && (self.backup_every.is_some() || self.backup_keep.is_some()) {
             return Err(SettingsError::NoBackupDirectory);
         }
         self.exposure()?;
@@ -333,11 +342,7 @@ impl Settings {
         set(&mut config.registration, self.registration);
         set(&mut config.node.snapshot_after_entries, self.snapshot_after);
         config.node.keep_entries = config.node.keep_entries.min(config.node.snapshot_after_entries);
-        config.backups = self.backup_dir.clone().map(|directory| BackupSchedule {
-            directory,
-            every: self.backup_every.map_or(Duration::from_secs(86_400), |DurationFlag(time)| time),
-            keep: self.backup_keep.unwrap_or(7),
-        });
+        config.backups = self.backup_dir.clone().map(|directory| self.schedule(directory));
         let round_trip = self.max_round_trip;
         match self.bootstrap_expect {
             Some(expect) => self.search_for_members(expect, &mut config)?,

@@ -112,6 +112,7 @@ impl Manager {
 
     async fn start(config: ManagerConfig, exposure: Exposure) -> Result<Self, ManagerError> {
         config.validate()?;
+        let backups = backups::plan(&config, &exposure)?;
         let unusable = |why| ConfigError { field: "client-addresses", why };
         let client_addresses = exposure.checked_addresses().map_err(unusable)?;
         let missing = ConfigError { field: "tls", why: "is missing".into() };
@@ -135,7 +136,7 @@ impl Manager {
         let services =
             services.add_service(admin.for_managers()).add_service(admin.for_checkpoints());
         set_health(&health, false).await;
-        let node = start::node(&config, &exposure).services(services);
+        let node = start::node(&config, &exposure, &backups).services(services);
         let node = node.start_on_disk(prepared.store).await?;
         presence.attach(node.clone());
         let api = Api {
@@ -152,6 +153,7 @@ impl Manager {
             witnesses: Default::default(),
             key_news: Default::default(),
             client_addresses,
+            backups,
             registration: config.registration,
             relays: watch::Sender::new(None),
             presence,
@@ -210,11 +212,10 @@ impl Manager {
         tasks.spawn_finite("the readiness reporter", reporting);
         let renewing = renew_certificate(edge.api.node.watch_tls(), https.clone(), stop.clone());
         tasks.spawn_finite("the certificate reloader", renewing);
-        if let Some(schedule) = config.backups.clone() {
-            let making = backups::run(schedule, edge.api.node.clone(), Arc::clone(&edge.metrics));
-            let making = stop.clone().run_until_cancelled_owned(making);
-            tasks.spawn_finite("backups", async { making.await.unwrap_or_default() });
-        }
+        let plan = edge.api.backups.clone();
+        let making = backups::run(plan, edge.api.node.clone(), Arc::clone(&edge.metrics));
+        let making = stop.clone().run_until_cancelled_owned(making);
+        tasks.spawn_finite("backups", async { making.await.unwrap_or_default() });
         let (sender, refusal) = watch::channel(None);
         let forming = form_cluster(edge.clone(), Arc::clone(&discovery), rest_addr, sender);
         let forming = stop.clone().run_until_cancelled_owned(forming);

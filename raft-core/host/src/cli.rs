@@ -143,7 +143,8 @@ async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Re
             return Ok(status::print_health(&own, live, target.wants_json()));
         }
         Command::Doctor { json, settings } => {
-            let node = settings.config(program.name)?;
+            let node =
+                settings.config(program.name, all.subcommand_matches("doctor").unwrap_or(all))?;
             let state = State::of(program, &node.data_dir).await;
             let found = doctor::examine(program, &node, settings.rest_listen()?, &state, 0).await;
             return Ok(doctor::report(&found, json));

@@ -32,6 +32,9 @@ mod settings;
 pub mod testing;
 mod tokens;
 
+#[doc = include_str!("../BACKUPS.md")]
+pub mod backups {}
+
 #[doc = include_str!("../TENANTS.md")]
 pub mod tenants {}
 

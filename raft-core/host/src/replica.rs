@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use raft_core::Node;
 use raft_core::membership::Role;
 use raft_core_ops::admin::{observations, status};
+use raft_core_ops::backup::plan::BackupPlan;
 use raft_core_ops::program::Program;
 use telegraph_proto::admin::{Check, KeyFlags, ManagerStatus};
 use tokio_util::sync::CancellationToken;
@@ -12,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) struct Replica {
     pub(crate) node: Node,
     program: Program,
+    pub(crate) backups: BackupPlan,
     /// The limits of idempotency keys that this node's flags ask for.
     pub(crate) key_flags: Option<KeyFlags>,
     /// Tells the others that this node stops as soon as they can do without it.
@@ -21,10 +23,16 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
-    pub(crate) fn new(node: Node, program: Program, key_flags: Option<KeyFlags>) -> Replica {
+    pub(crate) fn new(
+        node: Node,
+        program: Program,
+        key_flags: Option<KeyFlags>,
+        backups: BackupPlan,
+    ) -> Replica {
         Replica {
             node,
             program,
+            backups,
             key_flags,
             stop_requested: false.into(),
             stopping: CancellationToken::new(),
@@ -36,6 +44,7 @@ impl Replica {
         let mut observations = observations::of(&self.node, self.program);
         observations.extend(self.unfinished_upgrade());
         observations.extend(self.other_key_limits());
+        observations.extend(self.backups.observation());
         ManagerStatus {
             observations,
             key_flags: self.key_flags,

@@ -12,8 +12,8 @@ use raft_core::offline::rejoin;
 use raft_core::{Config, Node, NodeBuilder};
 use raft_core_ops::admin::departure::wait_until_expendable;
 use raft_core_ops::admin::socket;
-use raft_core_ops::backup::location::wait_for_restore;
-use raft_core_ops::backup::schedule::{self, BackupSchedule, Notice};
+use raft_core_ops::backup::plan::BackupPlan;
+use raft_core_ops::backup::schedule::Notice;
 use raft_core_ops::certs::tls::server_config_with_tls12;
 use raft_core_ops::cli::output;
 use raft_core_ops::cli::signals::Signals;
@@ -46,7 +46,7 @@ struct Process<'a> {
     flags: &'a ArgMatches,
     settings: Settings,
     config: Config,
-    backups: Option<BackupSchedule>,
+    backups: BackupPlan,
     tokens: Arc<Tokens>,
     address: SocketAddr,
 }
@@ -119,9 +119,10 @@ impl<'a> Process<'a> {
         settings: Settings,
         flags: &'a ArgMatches,
     ) -> anyhow::Result<Process<'a>> {
-        let (config, backups) = (settings.config(application.program().name)?, settings.backups()?);
-        let has_location = backups.is_some() || !WAIT_FOR_RESTORE.is_on(flags);
-        require(has_location, "--wait-for-restore needs --backup-dir")?;
+        let config = settings.config(application.program().name, flags)?;
+        let backups = settings.backups(flags)?;
+        let has_location = !backups.is_empty() || !WAIT_FOR_RESTORE.is_on(flags);
+        require(has_location, "--wait-for-restore needs --backup-dir or --backup-url")?;
         let has_voter = !(settings.dev && NEVER_VOTES.is_on(flags));
         require(has_voter, "--dev runs a single node, so leave out --never-votes")?;
         let tokens = Tokens::open(settings.tokens()?, application.scopes());
@@ -132,7 +133,7 @@ impl<'a> Process<'a> {
     }
 
     async fn start(&self) -> anyhow::Result<Server> {
-        let Process { application, settings, config, address, .. } = self;
+        let Process { application, settings, config, address, backups, .. } = self;
         let port = raft_core_net::listen(*address)
             .with_context(|| format!("failed to listen at {address} (--rest-listen)"))?;
         let address = port.local_addr()?;
@@ -146,12 +147,15 @@ impl<'a> Process<'a> {
         };
         let builder = builder.never_votes(NEVER_VOTES.is_on(self.flags));
         let builder = builder.no_fence(NO_FENCE.is_on(self.flags)).terms_from_clock(true);
-        let guarded = self.backups.as_ref().filter(|_| WAIT_FOR_RESTORE.is_on(self.flags));
-        let builder = wait_for_restore(builder, program, guarded);
+        let builder = match WAIT_FOR_RESTORE.is_on(self.flags) {
+            true => backups.wait_for_restore(builder, program),
+            false => builder,
+        };
         let started = application.start(builder.services(admin.for_nodes()), self.flags);
         let Started { node, inspector, make_router } = started.await?;
         socket::forget_removal(data_dir);
-        let replica = Arc::new(Replica::new(node.clone(), program, key_limits::flags(settings)));
+        let key_flags = key_limits::flags(settings);
+        let replica = Arc::new(Replica::new(node.clone(), program, key_flags, backups.clone()));
         let document = application.document();
         let gateway = Gateway::new(&replica, &self.tokens, settings, self.flags, document);
 
@@ -184,10 +188,8 @@ impl<'a> Process<'a> {
             }
         });
         tasks.spawn(renew_certificate(node.clone(), http.clone()));
-        if let Some(backups) = self.backups.clone() {
-            let report = move |notice: Notice<'_>| report_backup(&gateway, notice);
-            tasks.spawn(schedule::run(backups, node.clone(), program.name, report));
-        }
+        let report = move |notice: Notice<'_>| report_backup(&gateway, notice);
+        tasks.spawn(backups.clone().run(node.clone(), program.name, report));
         tasks.spawn(key_limits::apply_flags(Arc::clone(&replica)));
         let data_dir = data_dir.display();
         tracing::info!(%address, %data_dir, "serving the HTTP API");
@@ -268,6 +270,11 @@ fn report_backup(gateway: &Gateway, notice: Notice<'_>) {
                  directory's permissions and free space"
             );
         }
+        Notice::UploadFailed { url, error } => tracing::error!(
+            ?url,
+            error,
+            "uploads of backups fail, and are retried. Check the store and the AWS variables"
+        ),
         Notice::Ignored { path, why } => tracing::warn!(
             ?path,
             why,

@@ -6,12 +6,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum, value_parser};
+use clap::{ArgMatches, Args, ValueEnum, value_parser};
 use raft_core::membership::Member;
 use raft_core::{Config, Tls};
 use raft_core_net::{OwnNetwork, everywhere};
+use raft_core_ops::backup::plan::BackupPlan;
 use raft_core_ops::backup::schedule::BackupSchedule;
 use raft_core_ops::cli::assembly::{HostFlag, RAFT_PORT, REST_PORT, Sources, assembly, host_name};
+
+use crate::settings::switches::{BACKUP_RECIPIENTS, BACKUP_URL, SERVER_NAME};
 
 /// The data directory, unless another one is given.
 const DATA_DIR: &str = "data";
@@ -93,8 +96,8 @@ pub(crate) struct Credentials {
 
 impl Credentials {
     /// Reads the credentials of the program `name`.
-    pub(crate) fn read(&self, name: &str) -> Result<Tls, WrongSettings> {
-        Tls::from_files(&self.ca, &self.cert, &self.key, name).map_err(|error| {
+    pub(crate) fn read(&self, name: &str, server_name: Option<&str>) -> Result<Tls, WrongSettings> {
+        Tls::from_files(&self.ca, &self.cert, &self.key, server_name.unwrap_or(name)).map_err(|error| {
             WrongSettings(format!(
                 "failed to read the TLS files: {error}. Create them with `{name} certs init`, or \
                  name them with --ca, --cert and --key"
@@ -203,7 +206,7 @@ impl NodeSettings {
 
 impl Settings {
     /// Returns the configuration of the node, with the credentials of the program `name`.
-    pub(crate) fn config(&self, name: &str) -> Result<Config, WrongSettings> {
+    pub(crate) fn config(&self, name: &str, flags: &ArgMatches) -> Result<Config, WrongSettings> {
         let ttl = self.idempotency_ttl;
         let has_table = ttl.is_none() || self.idempotency_keys.is_some();
         require(has_table, "--idempotency-ttl needs --idempotency-keys")?;
@@ -229,7 +232,7 @@ impl Settings {
             });
         }
         let config = self.node.config()?;
-        Ok(Config { tls: Some(self.credentials.read(name)?), ..config })
+        Ok(Config { tls: Some(self.credentials.read(name, SERVER_NAME.text(flags))?), ..config })
     }
 
     /// Returns the address of the HTTP API.
@@ -248,14 +251,22 @@ impl Settings {
         Ok(self.tokens.clone())
     }
 
-    pub(crate) fn backups(&self) -> Result<Option<BackupSchedule>, WrongSettings> {
-        let Some(directory) = self.backup_dir.clone() else {
-            let wants_none = self.backup_every.is_none() && self.backup_keep.is_none();
-            return require(wants_none, "scheduled backups need --backup-dir").and(Ok(None));
-        };
+    pub(crate) fn backups(&self, flags: &ArgMatches) -> Result<BackupPlan, WrongSettings> {
         let every = self.backup_every.unwrap_or(Duration::from_hours(24));
+        let keep = self.backup_keep.unwrap_or(7);
+        let schedule = |directory| BackupSchedule { directory, every, keep };
+        let local = self.backup_dir.clone().map(schedule);
+        let uploads = BACKUP_URL.text(flags).map(PathBuf::from).map(schedule);
+        let plan = BackupPlan::new(local, uploads, &BACKUP_RECIPIENTS.texts(flags))
+            .and_then(BackupPlan::with_credentials);
+        let plan = plan.map_err(|error| WrongSettings(error.to_string()))?;
+        let wants_none = self.backup_every.is_none() && self.backup_keep.is_none();
+        require(
+            wants_none || !plan.is_empty(),
+            "scheduled backups need --backup-dir or --backup-url",
+        )?;
         require(every >= Duration::from_mins(1), "--backup-every must be at least a minute")?;
-        Ok(Some(BackupSchedule { directory, every, keep: self.backup_keep.unwrap_or(7) }))
+        Ok(plan)
     }
 }
 

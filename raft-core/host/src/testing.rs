@@ -108,7 +108,7 @@ impl TestHost {
         std::fs::write(&token_file, "")?;
         let tokens = Arc::new(Tokens::open(Some(token_file.clone()), application.scopes())?);
 
-        let builder = NodeBuilder::from(settings.config(program.name)?);
+        let builder = NodeBuilder::from(settings.config(program.name, flags)?);
         let Started { node, make_router, .. } = application.start(builder, flags).await?;
         node.bootstrap().await?;
         node.wait_for_read(ReadLevel::Linearizable, START_TIMEOUT).await?;
@@ -117,7 +117,7 @@ impl TestHost {
             let life = Duration::from_secs(keys.ttl_seconds);
             Box::pin(node.set_key_limits(keys.keys, life, START_TIMEOUT)).await?;
         }
-        let replica = Arc::new(Replica::new(node, program, keys));
+        let replica = Arc::new(Replica::new(node, program, keys, Default::default()));
         while replica.readiness().is_err() {
             replica.node.wait_for_read(ReadLevel::Linearizable, START_TIMEOUT).await?;
             tokio::task::yield_now().await;

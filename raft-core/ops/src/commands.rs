@@ -19,6 +19,7 @@ use std::process::ExitCode;
 use clap::Subcommand;
 use telegraph_proto::admin::change_request::Change;
 
+use crate::backup::source::IdentityFlag;
 use crate::cli::confirmation::Confirmation;
 use crate::commands::backup::BackupArgs;
 use crate::commands::member::ChangeArgs;
@@ -42,9 +43,12 @@ pub enum Command<T: Target, D: Destination> {
     /// Verify and list backups with what they hold, the newest last. Nothing needs to run. Exits
     /// with 1 if one is damaged, or if there is none.
     Backups {
-        /// A backup, or a directory to search for files named *.backup.
+        /// A backup, or a directory or s3://BUCKET/PREFIX to search for *.backup and *.backup.age.
+        /// An object in a bucket is verified only if you name it.
         #[arg(value_name = "PATH")]
         backups_path: PathBuf,
+        #[command(flatten)]
+        identity: IdentityFlag,
         /// Print one JSON object per backup.
         #[arg(long)]
         json: bool,
@@ -80,7 +84,9 @@ impl<T: Target, D: Destination> Command<T, D> {
                 how.make(of, Change::Transfer(member.unwrap_or_default())).await
             }
             Self::Backup(args) => args.run(of).await,
-            Self::Backups { backups_path, json } => backups::list(of, &backups_path, json),
+            Self::Backups { backups_path, identity, json } => {
+                backups::list(of, &backups_path, identity.read(&backups_path)?, json).await
+            }
             Self::Restore(args) => Box::pin(args.run(of)).await,
             Self::Recover(args) => Box::pin(args.run(of)).await,
             Self::LogLevel { filter, target } => maintenance::log_level(of, filter, &target).await,

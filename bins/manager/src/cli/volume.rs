@@ -8,6 +8,7 @@ use std::{fs, io};
 use anyhow::{Context as _, Result};
 use clap::Subcommand;
 use raft_core::Tls;
+use raft_core_ops::backup::source::{IdentityFlag, Input};
 use raft_core_ops::backup::transfer;
 use telegraph_service::operator::{survivors, volume};
 use tokio::net::TcpListener;
@@ -27,6 +28,9 @@ pub(crate) enum VolumeCommand {
         /// Fail if the cluster has a leader.
         #[arg(long)]
         for_recovery: bool,
+        /// Choose only among the lines that have this word.
+        #[arg(long, value_name = "WORD")]
+        from: Option<String>,
     },
     /// Move the data of stopped managers into subfolders.
     Reset {
@@ -39,6 +43,20 @@ pub(crate) enum VolumeCommand {
     /// Fail unless a backup is intact, has accounts, and is not of a fenced manager.
     Check {
         /// The backup.
+        file: PathBuf,
+    },
+    /// Copy a backup to a new file. With --identity, an encrypted one is decrypted.
+    Fetch {
+        /// A file, an s3:// URL, or - for standard input.
+        source: PathBuf,
+        /// File to create.
+        file: PathBuf,
+        #[command(flatten)]
+        identity: IdentityFlag,
+    },
+    /// Delete the temporary copy of a backup.
+    Discard {
+        /// The copy.
         file: PathBuf,
     },
     /// Offer a backup to one caller that has the managers' certificate.
@@ -71,8 +89,9 @@ pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
                 describe(&directory).await;
             }
         }
-        VolumeCommand::Choose { for_recovery } => {
-            print::line(survivors::choose(&io::read_to_string(io::stdin())?, for_recovery)?);
+        VolumeCommand::Choose { for_recovery, from } => {
+            let lines = io::read_to_string(io::stdin())?;
+            print::line(survivors::choose(&lines, from.as_deref(), for_recovery)?);
         }
         VolumeCommand::Reset { directories, restored } => {
             for directory in directories {
@@ -80,7 +99,15 @@ pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
                     .with_context(|| directory.display().to_string())?;
             }
         }
-        VolumeCommand::Check { file } => volume::check_backup(&file)?,
+        VolumeCommand::Fetch { source, file, identity } => {
+            let identity = identity.read(&source)?;
+            Input::open(&source).await?.save(identity, file).await?;
+        }
+        VolumeCommand::Discard { file } => fs::remove_file(file)?,
+        VolumeCommand::Check { file } => {
+            Input::open(&file).await?.check_key(None)?;
+            volume::check_backup(&file)?;
+        }
         VolumeCommand::Send { file, address, remove, settings } => {
             let tls = credentials(&settings)?;
             let sent = transfer::send(&file, TcpListener::bind(address).await?, &tls).await;

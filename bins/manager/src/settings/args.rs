@@ -9,7 +9,7 @@ use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use tonic::transport::Channel;
 
 use crate::settings::Settings;
-use crate::settings::file::{SettingsError, data_dir_in};
+use crate::settings::file::{SettingsError, data_dir_in, recipients_in};
 
 #[derive(Debug, Args)]
 pub(crate) struct SettingsArgs {
@@ -63,6 +63,12 @@ impl Target for SocketArgs {
 
     fn wants_json(&self) -> bool {
         self.json
+    }
+
+    fn recipients(&self) -> anyhow::Result<Vec<String>> {
+        // With --data-dir, the file need not exist.
+        let file = self.config.as_deref().filter(|file| file.exists());
+        Ok(file.map(recipients_in).transpose()?.unwrap_or_default())
     }
 }
 

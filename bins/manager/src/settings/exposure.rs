@@ -1,5 +1,6 @@
 //! The settings by which a manager faces people outside.
 
+use raft_core_ops::backup::plan::{BackupPlan, WrongPlan};
 use telegraph_service::ConfigError;
 use telegraph_service::exposure::Exposure;
 
@@ -20,10 +21,14 @@ impl Settings {
             return Err(ConfigError { field: "never-votes", why });
         }
         exposure.waits_for_restore = self.wait_for_restore.unwrap_or(false);
-        if exposure.waits_for_restore && self.backup_dir.is_none() {
-            let why = "needs --backup-dir".into();
+        if exposure.waits_for_restore && !self.has_backups() {
+            let why = "needs --backup-dir or --backup-url".into();
             return Err(ConfigError { field: "wait-for-restore", why });
         }
+        exposure.uploads = self.uploads();
+        exposure.backup_recipients.clone_from(&self.backup_recipients);
+        BackupPlan::new(None, self.uploads(), &self.backup_recipients)
+            .map_err(|WrongPlan { flag, why }| ConfigError { field: flag, why })?;
         Ok(exposure)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use telegraph_proto::text::abridged;
 use telegraph_service::ConfigError;
@@ -19,8 +20,8 @@ pub(crate) enum SettingsError {
     )]
     ListAndSearch,
     #[error(
-        "--backup-every and --backup-keep need --backup-dir: there would be no backups without it, \
-         so add it"
+        "--backup-every and --backup-keep need --backup-dir or --backup-url: there would be no \
+         backups without one, so add it"
     )]
     NoBackupDirectory,
     #[error("--web needs --data-dir or --config to find the manager: add one of them")]
@@ -59,6 +60,17 @@ pub(crate) fn data_dir_in(path: &Path) -> Result<PathBuf, SettingsError> {
     let settings: toml::Table = read_toml(path)?;
     let named = settings.get("data-dir").and_then(toml::Value::as_str);
     named.map(PathBuf::from).ok_or_else(|| SettingsError::NoDataDirectory(path.into()))
+}
+
+/// Returns the keys to which a file of settings has backups encrypted.
+pub(crate) fn recipients_in(path: &Path) -> Result<Vec<String>, SettingsError> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "kebab-case")]
+    struct Encryption {
+        #[serde(default)]
+        backup_recipients: Vec<String>,
+    }
+    Ok(read_toml::<Encryption>(path)?.backup_recipients)
 }
 
 /// Reads a TOML file. An error names the line.

@@ -22,7 +22,8 @@ pub(crate) fn with_heading(arg: Arg) -> Arg {
         | "own-network"
         | "attempts-per-network" => "Limits",
         "relay" | "relay-key" => "Relays",
-        "backup-dir" | "backup-every" | "backup-keep" | "wait-for-restore" => "Backups",
+        "backup-dir" | "backup-url" | "backup-recipients" | "backup-every" | "backup-keep"
+        | "wait-for-restore" => "Backups",
         "log-format" | "log" | "otlp-endpoint" => "Logs and telemetry",
         _ => return arg,
     };

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use raft_core_ops::backup::schedule::BackupSchedule;
 use raft_core_ops::cli::assembly::REST_PORT;
 use telegraph_input::Host;
 use telegraph_proto::invitation::MAX_ENTRIES;
@@ -20,8 +21,12 @@ pub struct Exposure {
     pub never_votes: bool,
     /// Whether the manager serves clients even if its data differs from that of a majority.
     pub no_fence: bool,
-    /// Whether no new cluster is formed while the directory of the scheduled backups holds any.
+    /// Whether no new cluster is formed while a location of the scheduled backups holds any.
     pub waits_for_restore: bool,
+    /// Scheduled backups whose `directory` is an `s3://` URL. Needs `raft-core-ops/s3`.
+    pub uploads: Option<BackupSchedule>,
+    /// Public keys of age to which backups are encrypted. Needs `raft-core-ops/encryption`.
+    pub backup_recipients: Vec<String>,
     /// Whether the start fails if the address for discovery is taken. Otherwise it only warns.
     pub needs_discovery: bool,
 }

@@ -28,10 +28,11 @@ pub async fn describe(data_dir: &Path) -> Result<Option<String>> {
         return Ok(None);
     }
     let (state, last) = if found.in_use {
-        // Its log is locked, and may have further entries.
+        // Its log is locked. Before 0.1.2, a manager tells only the committed index, with term 0.
         let status = describe_manager(data_dir, ANSWER_TIMEOUT).await?;
         let state = if status.checks.iter().all(|it| it.is_met) { SERVING } else { "running" };
-        (state, Position { term: status.term, index: status.committed_index })
+        let index = status.last_log_index.max(status.committed_index);
+        (state, Position { term: status.last_log_term, index })
     } else {
         ("stopped", verify_log(data_dir)?.last.unwrap_or_default())
     };
@@ -56,17 +57,30 @@ impl<'a> Survivor<'a> {
 }
 
 /// Returns the line of the directory with the newest data. Lines that describe none are skipped.
-pub fn choose(lines: &str, is_for_recovery: bool) -> Result<&str> {
+/// `from` limits the choice to the lines that have this word.
+pub fn choose<'a>(lines: &'a str, from: Option<&str>, is_for_recovery: bool) -> Result<&'a str> {
     let all = Vec::from_iter(lines.lines().filter_map(Survivor::parse));
-    let sound = all.iter().filter(|it| it.state != FENCED);
-    let best = sound.max_by_key(|it| (it.state == SERVING, it.last));
+    let is_named =
+        |it: &&Survivor<'_>| from.is_none_or(|from| it.line.split(' ').any(|word| word == from));
+    let named = Vec::from_iter(all.iter().filter(is_named));
+    if let Some(from) = from {
+        ensure!(!named.is_empty(), "no data belongs to {from}");
+    }
+    let has_terms = named.iter().all(|it| it.last.term > 0);
+    let sound = named.iter().filter(|it| it.state != FENCED);
+    let best = sound
+        .max_by_key(|it| (it.state == SERVING, has_terms.then_some(it.last.term), it.last.index));
     let best = best.context("no manager has usable data: restore a backup")?;
     ensure!(
-        all.iter().all(|it| it.cluster == best.cluster),
+        named.iter().all(|it| it.cluster == best.cluster),
         "these managers belong to several clusters: name the one to use with --from"
     );
+    // A recovery replaces the data of all managers. Only by naming a cluster does the operator give
+    // up the others.
+    let mut wanted =
+        all.iter().filter(|it| it.cluster == best.cluster || from != Some(best.cluster));
     ensure!(
-        !is_for_recovery || best.state != SERVING,
+        !is_for_recovery || wanted.all(|it| it.state != SERVING),
         "the cluster has a leader, so nothing needs to be recovered"
     );
     Ok(best.line)
@@ -81,16 +95,30 @@ mod tests {
         for (other, outcome) in [
             ("b stopped T6-I12 c1", "b stopped"),
             ("b stopped T5-I9 c1", "a stopped"),
+            ("b running T0-I50 c1", "b running"),
+            ("b running T0-I9 c1", "a stopped"),
             ("b fenced T6-I50 c1", "a stopped"),
             ("b UNUSABLE: the log is damaged", "a stopped"),
             ("b serving T5-I40 c1", "has a leader"),
             ("b stopped T1-I1 c2", "several clusters"),
         ] {
             let lines = format!("a stopped T5-I41 c1\n{other}\n");
-            let said = choose(&lines, true).map_or_else(|it| it.to_string(), String::from);
+            let said = choose(&lines, None, true).map_or_else(|it| it.to_string(), String::from);
             assert!(said.contains(outcome), "{other}: {said}");
         }
-        assert!(choose("a serving T5-I41 c1", false).is_ok());
-        assert!(choose("a fenced T5-I41 c1", false).is_err());
+        assert!(choose("a serving T5-I41 c1", None, false).is_ok());
+        assert!(choose("a fenced T5-I41 c1", None, false).is_err());
+    }
+
+    #[test]
+    fn naming_a_stale_manager_does_not_hide_a_leader() {
+        let lines = "a stopped T5-I9 c1\nb serving T5-I41 c1\nc stopped T2-I7 c2";
+        for from in ["a", "c", "c1"] {
+            let refusal = choose(lines, Some(from), true).unwrap_err().to_string();
+            assert!(refusal.contains("has a leader"), "{from}: {refusal}");
+        }
+        assert_eq!(choose(lines, Some("c2"), true).unwrap(), "c stopped T2-I7 c2");
+        assert_eq!(choose(lines, Some("a"), false).unwrap(), "a stopped T5-I9 c1");
+        assert!(choose(lines, Some("d"), false).is_err());
     }
 }

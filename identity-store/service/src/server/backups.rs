@@ -3,14 +3,23 @@
 use std::sync::Arc;
 
 use raft_core::Node;
-use raft_core_ops::backup::schedule::{self, BackupSchedule, Notice};
+use raft_core_ops::backup::plan::{BackupPlan, WrongPlan};
+use raft_core_ops::backup::schedule::Notice;
 
+use crate::config::exposure::Exposure;
+use crate::config::{ConfigError, ManagerConfig};
 use crate::telemetry::metrics::Metrics;
 
 const LOG: &str = "telegraph_manager::server::backups";
 
+pub(super) fn plan(config: &ManagerConfig, exposure: &Exposure) -> Result<BackupPlan, ConfigError> {
+    BackupPlan::new(config.backups.clone(), exposure.uploads.clone(), &exposure.backup_recipients)
+        .and_then(BackupPlan::with_credentials)
+        .map_err(|WrongPlan { flag, why }| ConfigError { field: flag, why })
+}
+
 /// Makes backups until the manager stops.
-pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metrics>) {
+pub(super) async fn run(plan: BackupPlan, node: Node, metrics: Arc<Metrics>) {
     let report = move |notice: Notice<'_>| match notice {
         Notice::Newest(time) => metrics.last_backup.set(time),
         Notice::Made { path, last } => {
@@ -22,6 +31,11 @@ pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metri
             "the scheduled backup failed; will retry every minute. Check the backup directory's \
              free space and permissions"
         ),
+        Notice::UploadFailed { url, error } => tracing::error!(
+            target: LOG,
+            url = %url.display(), error,
+            "uploads of backups fail, and are retried. Check the store and the AWS variables"
+        ),
         Notice::Ignored { path, why } => tracing::warn!(
             target: LOG,
             path = %path.display(), why,
@@ -29,5 +43,5 @@ pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metri
              from before a restore or recovery; check it with `telegraph-manager backups PATH`"
         ),
     };
-    schedule::run(schedule, node, "telegraph", report).await;
+    plan.run(node, "telegraph", report).await;
 }

@@ -9,7 +9,7 @@ use raft_core::offline::rejoin;
 use raft_core::{Node, NodeBuilder};
 use raft_core_discovery::Responder;
 use raft_core_net::listen;
-use raft_core_ops::backup::location::wait_for_restore;
+use raft_core_ops::backup::plan::BackupPlan;
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -73,13 +73,17 @@ pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerE
 }
 
 /// Returns the settings of the manager's node.
-pub(super) fn node(config: &ManagerConfig, exposure: &Exposure) -> NodeBuilder {
+pub(super) fn node(
+    config: &ManagerConfig,
+    exposure: &Exposure,
+    backups: &BackupPlan,
+) -> NodeBuilder {
     let readable_version = Command::NEWEST_VERSION;
     let node = NodeBuilder::from(raft_core::Config { readable_version, ..config.node.clone() });
-    let guarded = config.backups.as_ref().filter(|_| exposure.waits_for_restore);
     // The directory has no use for the new rules of keys, which would only end a rollback.
     let node = node.keep_old_rules(true).no_fence(exposure.no_fence);
-    wait_for_restore(node.never_votes(exposure.never_votes), PROGRAM, guarded)
+    let node = node.never_votes(exposure.never_votes);
+    if exposure.waits_for_restore { backups.wait_for_restore(node, PROGRAM) } else { node }
 }
 
 fn internal(error: impl std::fmt::Display) -> ManagerError {

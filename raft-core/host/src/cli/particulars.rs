@@ -54,12 +54,15 @@ pub(super) struct DestinationArgs {
     node: NodeSettings,
     #[command(flatten)]
     credentials: Credentials,
+    /// DNS name that the certificates of all nodes have [default: the program's name].
+    #[arg(long, value_name = "DNS_NAME", help_heading = "Security")]
+    server_name: Option<String>,
 }
 
 impl Destination for DestinationArgs {
     fn read(&self, program: Program) -> anyhow::Result<NewNode> {
         // The certificates are needed only if something answers.
-        let tls = self.credentials.read(program.name).ok();
+        let tls = self.credentials.read(program.name, self.server_name.as_deref()).ok();
         let config = Config { tls, ..self.node.config()? };
         Ok(NewNode { config, attempt: 0, backup_dir: self.backup_dir.clone() })
     }

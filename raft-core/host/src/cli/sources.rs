@@ -37,6 +37,12 @@ pub(super) fn parse(command: Command, arguments: &[OsString]) -> anyhow::Result<
     let known = Vec::from_iter(settings.iter().filter_map(Arg::get_long).map(variable));
     warn_of_typos(&name, &variable(""), &known);
 
+    let is_set = |long: &&str| {
+        defaults.contains_key(*long)
+            || std::env::var_os(variable(long)).is_some_and(|it| !it.is_empty())
+    };
+    let backups_setting =
+        ["backup-dir", "backup-url"].into_iter().find(is_set).unwrap_or("backup-dir");
     let add_sources = |mut flag: Arg| {
         // A flag of the application may have the name of another command's own.
         let is_same = |it: &&Arg| {
@@ -44,7 +50,7 @@ pub(super) fn parse(command: Command, arguments: &[OsString]) -> anyhow::Result<
         };
         let long = match settings.iter().find(is_same).and_then(Arg::get_long) {
             Some(long) => long,
-            None if flag.get_id() == BACKUPS_PATH => "backup-dir",
+            None if flag.get_id() == BACKUPS_PATH => backups_setting,
             None => return flag,
         };
         // Compose files and shells pass a variable that is not set as an empty one.

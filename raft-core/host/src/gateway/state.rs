@@ -171,7 +171,9 @@ impl Gateway {
             page.gauge(&format!("http_{name}"), "", &format!("Open HTTP {name}."), counts.taken);
             page.counter(&format!("http_{name}_refused_total"), "", &help, counts.refused);
         }
-        if let Some(newest) = noted_backup(&self.data_dir).max(self.last_backup.get()) {
+        self.replica.backups.expose(&mut page);
+        let scheduled = self.last_backup.get().max(self.replica.backups.newest());
+        if let Some(newest) = noted_backup(&self.data_dir).max(scheduled) {
             let help = "Time of this node's newest backup, since 1970.";
             page.gauge("last_backup_timestamp_seconds", "", help, newest.as_secs());
         }

@@ -2,7 +2,7 @@
 //! flag of the same name by now, which then keeps its meaning.
 
 use clap::builder::BoolishValueParser;
-use clap::{Arg, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 pub(crate) struct Switch {
     long: &'static str,
@@ -26,8 +26,27 @@ pub(crate) const NO_FENCE: Switch = Switch {
 pub(crate) const WAIT_FOR_RESTORE: Switch = Switch {
     long: "wait-for-restore",
     heading: "Backups",
-    help: "Form no new cluster while --backup-dir holds backups. A node without data then waits \
-           for a running or restored cluster",
+    help: "Form no new cluster while --backup-dir or --backup-url holds backups. A node without \
+           data then waits for a running or restored cluster",
+};
+
+pub(crate) const BACKUP_URL: Switch = Switch {
+    long: "backup-url",
+    heading: "Backups",
+    help: "Upload scheduled backups to s3://BUCKET/PREFIX, with the usual AWS variables. All nodes \
+           share it",
+};
+
+pub(crate) const BACKUP_RECIPIENTS: Switch = Switch {
+    long: "backup-recipients",
+    heading: "Backups",
+    help: "Encrypt all backups to these public keys from `age-keygen`, separated by commas",
+};
+
+pub(crate) const SERVER_NAME: Switch = Switch {
+    long: "server-name",
+    heading: "Security",
+    help: "DNS name that the certificates of all nodes have [default: the program's name]",
 };
 
 pub(crate) const KEEP_LOG_BYTES: Switch = Switch {
@@ -96,6 +115,14 @@ impl Switch {
         flags.try_get_one(&self.id()).ok()?.copied()
     }
 
+    pub(crate) fn text<'a>(&self, flags: &'a ArgMatches) -> Option<&'a str> {
+        Some(flags.try_get_one::<String>(&self.id()).ok()??.trim()).filter(|it| !it.is_empty())
+    }
+
+    pub(crate) fn texts(&self, flags: &ArgMatches) -> Vec<String> {
+        flags.try_get_many(&self.id()).into_iter().flatten().flatten().cloned().collect()
+    }
+
     fn arg(&self) -> Arg {
         Arg::new(self.id()).long(self.long).help(self.help).help_heading(self.heading)
     }
@@ -122,7 +149,12 @@ pub(crate) fn add(mut command: Command) -> Command {
         .map(|it| {
             it.arg().value_name("NUMBER").value_parser(value_parser!(u32).range(1..=100_000_000))
         });
-    for flag in booleans.into_iter().chain(sizes).chain(numbers) {
+    let texts = [
+        BACKUP_URL.arg().value_name("URL"),
+        BACKUP_RECIPIENTS.arg().value_name("PUBLIC_KEYS").action(ArgAction::Append),
+        SERVER_NAME.arg().value_name("DNS_NAME"),
+    ];
+    for flag in booleans.into_iter().chain(sizes).chain(numbers).chain(texts) {
         if command.get_arguments().all(|taken| taken.get_long() != flag.get_long()) {
             command = command.arg(flag);
         }

@@ -90,6 +90,8 @@ pub fn describe(node: &Node, checks: [Check; 4], stop_requested: bool) -> Manage
         leader_node_id: status.leader.unwrap_or(0),
         committed_index: status.committed.index,
         applied_index: status.applied.index,
+        last_log_term: status.last_log.term,
+        last_log_index: status.last_log.index,
         free_bytes: node.free_bytes(),
         clock_unix_ms: unix_ms(),
         certificate_until_unix_s: until.map_or(0, |until| until.as_secs()),

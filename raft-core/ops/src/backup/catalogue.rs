@@ -79,6 +79,11 @@ impl Backup {
         Ok(Backup { file: file.into(), summary, content, origin: BackupOrigin::of(file)? })
     }
 
+    /// Gives a backup that was read from a copy the name of its original.
+    pub(crate) fn named(self, original: &Path) -> Backup {
+        Backup { file: original.into(), ..self }
+    }
+
     pub(crate) fn time(&self) -> String {
         utc(self.summary.time_unix_ms).format("%FT%TZ").to_string()
     }

@@ -5,21 +5,24 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use raft_core::offline::backup::{BackupSummary, Tail, backup, backup_newest_snapshot};
-use raft_core::offline::error::OfflineError;
+use raft_core::Position;
+use raft_core::offline::backup::{
+    BackupSummary, Tail, backup, backup_before, backup_newest_snapshot, backup_to_stream,
+};
 use raft_core::offline::identity::identity;
-use raft_core::offline::pending::save_stream;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_proto::admin::backup_service_client::BackupServiceClient;
 use telegraph_proto::admin::backup_stream_service_client::BackupStreamServiceClient;
 use telegraph_proto::admin::{
     BackupChunk, EndBackupRequest, ReadBackupRequest, TakeSnapshotReply, TakeSnapshotRequest,
 };
+use telegraph_proto::diagnosis::with_causes;
 use tokio::task::spawn_blocking;
 use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 
 use crate::admin::socket::channel;
+use crate::backup::output::{Output, copy_verified};
 use crate::backup::stream::{Incoming, without_leader};
 use crate::program::Program;
 
@@ -40,10 +43,10 @@ pub enum Extent {
 /// Backs up a node. Of a stopped one, the whole log is taken. A running one sends its last snapshot
 /// and its log, at most `limit` bytes a second, and `progress` gets the copied and the total bytes.
 /// If the node refuses, the error is its `tonic::Status`.
-pub async fn back_up(
+pub(crate) async fn back_up(
     program: Program,
     data_dir: PathBuf,
-    file: PathBuf,
+    to: Output,
     extent: Extent,
     limit: Option<u64>,
     mut progress: impl FnMut(u64, u64) + Send + 'static,
@@ -60,14 +63,11 @@ pub async fn back_up(
         Err(_) if extent == Extent::NewSnapshot => {
             anyhow::bail!("--snapshot needs a running {noun}; start it, or omit the flag")
         }
-        Err(_) => {
-            // The committed position on disk lags behind the writes that were acknowledged.
-            return Ok(spawn_blocking(move || backup(&data_dir, &file, Tail::Whole)).await??);
-        }
+        Err(_) => return spawn_blocking(move || back_up_stopped(&data_dir, &to, None)).await?,
     };
-    check_destination(&file)?;
+    to.check()?;
     let Begun { source, warning, audit_id } =
-        Box::pin(begin(node.clone(), program, extent)).await?;
+        Box::pin(begin(node.clone(), program, extent, to.is_plain_file())).await?;
     warning.iter().for_each(|text| warn(text));
     let began = Instant::now();
     let mut pace = move |copied: u64, all: u64| {
@@ -78,9 +78,12 @@ pub async fn back_up(
     let copying = spawn_blocking(move || {
         let summary = match source {
             Source::Stream { chunks, estimated_bytes } => {
-                save_stream(&mut Incoming::new(*chunks, estimated_bytes, pace), &file)?
+                let mut from = Incoming::new(*chunks, estimated_bytes, pace);
+                to.write(|bytes| copy_verified(&mut from, bytes, &to.file))?
             }
-            Source::Snapshot { term } => backup_newest_snapshot(&data_dir, term, &file, &mut pace)?,
+            Source::Snapshot { term } => {
+                backup_newest_snapshot(&data_dir, term, &to.file, &mut pace)?
+            }
         };
         if !summary.is_fenced
             && let Err(error) = note_backup(&data_dir)
@@ -89,15 +92,18 @@ pub async fn back_up(
         }
         Ok(summary)
     });
-    let copied: Result<BackupSummary, OfflineError> = copying.await?;
+    let copied: anyhow::Result<BackupSummary> = copying.await?;
     if let Some(id) = audit_id {
-        let end = EndBackupRequest { id, error: copied.as_ref().err().map(ToString::to_string) };
+        let end = EndBackupRequest {
+            id,
+            error: copied.as_ref().err().map(|it| with_causes(it.as_ref())),
+        };
         if let Err(status) = BackupServiceClient::new(node).end_backup(end).await {
             let why = status.message();
             warn(&format!("the {noun}'s audit log may lack the outcome of this backup: {why}"));
         }
     }
-    Ok(copied?)
+    copied
 }
 
 /// A backup that a running node has begun.
@@ -119,8 +125,17 @@ enum Source {
     },
 }
 
-async fn begin(node: Channel, program: Program, extent: Extent) -> Result<Begun, Status> {
-    if extent != Extent::NewSnapshot {
+async fn begin(
+    node: Channel,
+    program: Program,
+    extent: Extent,
+    is_plain_file: bool,
+) -> Result<Begun, Status> {
+    // Only a plain file is copied from the node's directory. The stream has the new snapshot too.
+    if extent == Extent::NewSnapshot && !is_plain_file {
+        AdminServiceClient::new(node.clone()).take_snapshot(TakeSnapshotRequest {}).await?;
+    }
+    if extent != Extent::NewSnapshot || !is_plain_file {
         match BackupStreamServiceClient::new(node.clone()).read_backup(ReadBackupRequest {}).await {
             Ok(reply) => {
                 let mut chunks = Box::new(reply.into_inner());
@@ -130,7 +145,7 @@ async fn begin(node: Channel, program: Program, extent: Extent) -> Result<Begun,
                 return Ok(Begun { source, warning, audit_id });
             }
             // The node is older than 0.1.2.
-            Err(status) if status.code() == Code::Unimplemented => {}
+            Err(status) if status.code() == Code::Unimplemented && is_plain_file => {}
             Err(status) => return Err(status),
         }
     }
@@ -153,17 +168,18 @@ async fn take_snapshot(node: Channel) -> Result<(TakeSnapshotReply, Option<Strin
     }
 }
 
-/// Fails if the file exists or its directory does not, before the node works in vain.
-fn check_destination(file: &Path) -> Result<(), OfflineError> {
-    let path = file.to_owned();
-    if file.exists() {
-        return Err(OfflineError::Refused {
-            path,
-            why: "exists already; choose another file name".into(),
-        });
+/// Backs up a stopped node, with its whole log or the part `before` a position. Blocks.
+pub(crate) fn back_up_stopped(
+    data_dir: &Path,
+    to: &Output,
+    before: Option<Position>,
+) -> anyhow::Result<BackupSummary> {
+    match before {
+        _ if !to.is_plain_file() => to.write(|to| Ok(backup_to_stream(data_dir, to, before)?)),
+        Some(position) => Ok(backup_before(data_dir, &to.file, position)?),
+        // The committed position on disk lags behind the writes that were acknowledged.
+        None => Ok(backup(data_dir, &to.file, Tail::Whole)?),
     }
-    let directory = file.with_file_name(".");
-    fs::metadata(directory).map(drop).map_err(|source| OfflineError::Io { path, source })
 }
 
 /// Returns `true` if the lock shows that no node runs, for a user who may only read its files.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
-use raft_core::offline::backup::verify_backup;
+use raft_core::offline::backup::{BackupSummary, verify_backup};
 use raft_core::{Node, Position};
 use raft_core_disk::{Disk as _, RealDisk, Replacement};
 use tokio::task::spawn_blocking;
@@ -29,14 +29,14 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 /// Maximum time to wait until this node knows everything that was acknowledged. That takes
 /// two round trips, of at most 2 s each.
-const READ_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Age at which a manager's snapshot is renewed: a week. Deleted accounts stay in every backup
 /// until the next snapshot, which a quiet cluster would not write for months.
 const SNAPSHOT_AGE_MS: u64 = 7 * 24 * 3600 * 1000;
 
 /// Pause before a failed backup is tried again.
-const RETRY_PAUSE: Duration = Duration::from_secs(60);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
 /// Pause between two looks at the members while this node is not listed completely.
 const LISTED_PAUSE: Duration = Duration::from_millis(100);
@@ -64,6 +64,11 @@ pub enum Notice<'a> {
     /// Reported once, until a backup succeeds.
     Failed {
         directory: &'a Path,
+        error: &'a str,
+    },
+    /// The same for a bucket.
+    UploadFailed {
+        url: &'a Path,
         error: &'a str,
     },
     /// A file with the name of a backup is neither counted nor deleted.
@@ -172,13 +177,23 @@ async fn make_if_due(
     for (old, _) in existing.iter().take(surplus) {
         fs::remove_file(old).map_err(|error| format!("{}: {error}", old.display()))?;
     }
+    renew_snapshot(node, &made, owner.started_unix_ms).await?;
+    Ok(schedule.every)
+}
+
+/// Takes a snapshot if the one in a new backup is too old.
+pub(super) async fn renew_snapshot(
+    node: &Node,
+    made: &BackupSummary,
+    started_unix_ms: u64,
+) -> Result<(), String> {
     // The snapshot of a typed service could end its rollback.
-    let since_ms = made.snapshot.map_or(owner.started_unix_ms, |snapshot| snapshot.time_unix_ms);
+    let since_ms = made.snapshot.as_ref().map_or(started_unix_ms, |snapshot| snapshot.time_unix_ms);
     let is_old = made.time_unix_ms.saturating_sub(since_ms) > SNAPSHOT_AGE_MS;
     if is_old && node.stored_versions().is_none() {
         node.take_snapshot().await.map_err(|error| error.to_string())?;
     }
-    Ok(schedule.every)
+    Ok(())
 }
 
 /// Returns the backups in a directory with their times, oldest first. Those from the future come

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use raft_core::Tls;
-use raft_core::offline::pending::save_stream;
 use raft_core_rpc::tls::{CallerTls, MemberTls};
 use tokio::fs::File;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
@@ -14,6 +13,8 @@ use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
+
+use crate::backup::source::Input;
 
 /// Time for which each side waits for the other: enough to start a container on a busy host.
 const PATIENCE: Duration = Duration::from_mins(2);
@@ -45,7 +46,7 @@ pub async fn send(file: &Path, listener: TcpListener, tls: &Tls) -> anyhow::Resu
     Ok(())
 }
 
-/// Saves what [`send`] offers at an address. No file is created unless that is a whole backup.
+/// Saves what [`send`] offers at an address. No file is created unless all of it arrives.
 pub async fn receive(address: &str, file: PathBuf, tls: &Tls) -> anyhow::Result<()> {
     let tls = CallerTls::new(tls)?;
     let end = Instant::now() + PATIENCE;
@@ -56,8 +57,8 @@ pub async fn receive(address: &str, file: PathBuf, tls: &Tls) -> anyhow::Result<
         }
     };
     let stream = timeout(PATIENCE, tls.connect(stream)).await??;
-    spawn_blocking(move || save_stream(&mut Blocking(stream), &file)).await??;
-    Ok(())
+    let name = file.clone();
+    spawn_blocking(move || Input::new(name, Blocking(stream))).await??.save(None, file).await
 }
 
 /// Reads a stream on one of the runtime's blocking threads.

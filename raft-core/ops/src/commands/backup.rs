@@ -6,13 +6,17 @@ use std::process::ExitCode;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
+use anyhow::{Context as _, ensure};
 use clap::Args;
 use raft_core::Position;
-use raft_core::offline::backup::{BackupSummary, backup_before};
+use raft_core::offline::backup::BackupSummary;
 use serde_json::{Value, json};
 
 use crate::admin::query::refusal;
-use crate::backup::request::{Extent, back_up};
+use crate::backup::encryption::Recipients;
+use crate::backup::output::Output;
+use crate::backup::request::{Extent, back_up, back_up_stopped};
+use crate::backup::store::is_url;
 use crate::cli::output::result;
 use crate::commands::particulars::{Particulars, Target};
 
@@ -21,8 +25,11 @@ const PROGRESS_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Args)]
 pub struct BackupArgs<T: Target> {
-    /// File to create. It must not exist.
+    /// File to create, which must not exist, or - for standard output.
     file: PathBuf,
+    /// Encrypt the backup to these public keys from `age-keygen`, separated by commas.
+    #[arg(long, value_name = "PUBLIC_KEYS")]
+    backup_recipients: Vec<String>,
     #[command(flatten)]
     target: T,
     /// Maximum number of bytes to copy in a second, for example 20M. For a running member.
@@ -56,7 +63,12 @@ impl FromStr for BytesFlag {
 impl<T: Target> BackupArgs<T> {
     pub(super) async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
         let &Particulars { program, warn_of_backup: warn, .. } = of;
-        let Self { file, target, limit, whole_log, before, snapshot } = self;
+        let Self { file, backup_recipients, target, limit, whole_log, before, snapshot } = self;
+        ensure!(!is_url(&file), "only `serve --backup-url` uploads; name a file, or - for a pipe");
+        let keys =
+            if backup_recipients.is_empty() { target.recipients()? } else { backup_recipients };
+        let recipients = Recipients::parse(&keys).context("--backup-recipients")?;
+        let to = Output { file, recipients };
         let extent = match (whole_log, snapshot) {
             (true, _) => Extent::WholeLog,
             (_, true) => Extent::NewSnapshot,
@@ -65,19 +77,26 @@ impl<T: Target> BackupArgs<T> {
         let from = target.data_dir()?;
         let limit = limit.map(|BytesFlag(bytes)| bytes);
         let made = match before {
-            Some(position) => backup_before(&from, &file, position)?,
-            None => back_up(program, from, file.clone(), extent, limit, progress_bar(), warn)
+            Some(_) => back_up_stopped(&from, &to, before)?,
+            None => back_up(program, from, to.clone(), extent, limit, progress_bar(), warn)
                 .await
                 .map_err(|error| match error.downcast::<tonic::Status>() {
-                    Ok(status) => refusal(program, &status),
-                    Err(other) => other,
-                })?,
+                Ok(status) => refusal(program, &status),
+                Err(other) => other,
+            })?,
         };
         if made.is_fenced {
             warn("this replica is fenced: keep the backup to find the cause, not to restore it");
         }
-        let text = format!("Wrote {} with the state up to {}.", file.display(), made.last);
-        result(target.wants_json(), &describe(&file, &made), &text);
+        let json = describe(&to.file, &made);
+        let note = if to.recipients.is_empty() { "" } else { " It is encrypted." };
+        let text = |name: &str| format!("Wrote {name} with the state up to {}.{note}", made.last);
+        if to.is_standard() {
+            let said = if target.wants_json() { json.to_string() } else { text("a backup") };
+            let _ = writeln!(std::io::stderr(), "{said}");
+        } else {
+            result(target.wants_json(), &json, &text(&to.file.to_string_lossy()));
+        }
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -1,29 +1,54 @@
 //! `backups`: the list from which an operator chooses what to restore.
 
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::UNIX_EPOCH;
 
-use serde_json::json;
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
 use telegraph_proto::diagnosis::with_causes;
 
 use crate::backup::catalogue::{Backup, Content, installations};
-use crate::backup::location::backups_below;
+use crate::backup::encryption::Identity;
+use crate::backup::inventory::BackupName;
+use crate::backup::location::{backups_below, is_backup};
+use crate::backup::source::{PlainFile, is_encrypted_file};
+use crate::backup::store::{Store, is_url};
 use crate::cli::output::{result, warning};
+use crate::clock::utc;
 use crate::commands::backup::describe;
 use crate::commands::particulars::Particulars;
 
+struct Row {
+    time_unix_ms: u64,
+    json: Value,
+    text: String,
+}
+
 /// Verifies and lists backups, the newest last. Fails if one is damaged, or there is none.
-pub(super) fn list(of: &Particulars, path: &Path, as_json: bool) -> anyhow::Result<ExitCode> {
-    let files = if path.is_dir() { backups_below(path)? } else { vec![path.into()] };
-    anyhow::ensure!(
+pub(super) async fn list(
+    of: &Particulars,
+    path: &Path,
+    identity: Option<Identity>,
+    as_json: bool,
+) -> Result<ExitCode> {
+    let files = find(path).await?;
+    ensure!(
         !files.is_empty(),
         "no backup was found: {} has no file named *.backup; check the path",
         path.display()
     );
     let mut intact = Vec::new();
-    for file in &files {
-        match Backup::read(file, of.content) {
-            Ok(backup) => intact.push(backup),
+    let mut rows = Vec::new();
+    for (file, bytes) in &files {
+        if (is_url(file) && file != path) || (identity.is_none() && is_encrypted_file(file)) {
+            rows.push(unopened(file, *bytes));
+            continue;
+        }
+        let plain = PlainFile::of(file, identity.clone(), &std::env::temp_dir()).await;
+        match plain.and_then(|plain| Backup::read(&plain.path, of.content)) {
+            Ok(backup) => intact.push(backup.named(file)),
             Err(error) => {
                 let file = file.to_string_lossy();
                 let why = with_causes(error.as_ref());
@@ -38,24 +63,76 @@ pub(super) fn list(of: &Particulars, path: &Path, as_json: bool) -> anyhow::Resu
     // The warnings come first, because scripts take the newest file from the last line.
     if !as_json {
         warn(&intact, count);
+        warn_of_histories(&rows);
     }
-    for (backup, number) in intact.iter().zip(numbers) {
-        let Backup { file, summary, content, .. } = backup;
-        let mut json = describe(file, summary);
-        json["content"] = content.to_string().into();
-        json["empty"] = matches!(content, Content::Empty(_)).into();
-        json["installation"] = number.into();
-        let origin = if count > 1 { format!("INSTALLATION {number}  ") } else { String::new() };
-        let text = format!(
-            "intact   {}  cluster {}  {}  {origin}{content}  {}",
-            backup.time(),
-            summary.cluster_id,
-            summary.last,
-            file.display()
-        );
-        result(as_json, &json, &text);
+    rows.extend(intact.iter().zip(numbers).map(|(backup, number)| verified(backup, number, count)));
+    rows.sort_by_key(|it| it.time_unix_ms);
+    rows.iter().for_each(|row| result(as_json, &row.json, &row.text));
+    Ok(if rows.len() == files.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Returns the backups at a path or URL, with their sizes.
+async fn find(path: &Path) -> Result<BTreeMap<PathBuf, u64>> {
+    if is_url(path) && !is_backup(path) {
+        let all = Store::open(path)?.list().await.with_context(|| path.display().to_string())?;
+        let named = all.into_iter().map(|(name, bytes)| (path.join(name), bytes));
+        return Ok(named.filter(|(url, _)| is_backup(url)).collect());
     }
-    Ok(if intact.len() == files.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let files = if path.is_dir() { backups_below(path)? } else { vec![path.into()] };
+    Ok(files.iter().map(|it| (it.clone(), it.metadata().map_or(0, |it| it.len()))).collect())
+}
+
+fn verified(backup: &Backup, number: usize, installations: usize) -> Row {
+    let Backup { file, summary, content, .. } = backup;
+    let mut json = describe(file, summary);
+    json["content"] = content.to_string().into();
+    json["empty"] = matches!(content, Content::Empty(_)).into();
+    json["installation"] = number.into();
+    let origin = if installations > 1 { format!("INSTALLATION {number}  ") } else { String::new() };
+    let text = format!(
+        "intact   {}  cluster {}  {}  {origin}{content}  {}",
+        backup.time(),
+        summary.cluster_id,
+        summary.last,
+        file.display()
+    );
+    Row { time_unix_ms: summary.time_unix_ms, json, text }
+}
+
+/// Describes a backup by its name, which says less if a person has chosen it.
+fn unopened(file: &Path, bytes: u64) -> Row {
+    let shown = file.to_string_lossy();
+    let is_encrypted = !is_url(file) || shown.ends_with(".age");
+    let modified = file.metadata().and_then(|it| it.modified()).unwrap_or(UNIX_EPOCH);
+    let mut time_unix_ms =
+        modified.duration_since(UNIX_EPOCH).map_or(0, |it| it.as_millis() as u64);
+    let mut json = json!({ "file": shown, "bytes": bytes, "encrypted": is_encrypted });
+    let mut origin = String::new();
+    if let Some(name) = BackupName::parse(&shown) {
+        time_unix_ms = name.time_unix_ms;
+        origin = format!("history {}  {}  ", name.history, name.last);
+        json["history"] = name.history.into();
+        json["last"] = json!({ "term": name.last.term, "index": name.last.index });
+    }
+    json["time_unix_ms"] = time_unix_ms.into();
+    let time = match time_unix_ms {
+        0 => "(time unknown)".into(),
+        known => utc(known).format("%FT%TZ").to_string(),
+    };
+    let kind = if is_encrypted { "encrypted" } else { "not encrypted" };
+    let text = format!("stored   {time}  {origin}{bytes} bytes, {kind}  {shown}");
+    Row { time_unix_ms, json, text }
+}
+
+fn warn_of_histories(rows: &[Row]) {
+    let histories = BTreeSet::from_iter(rows.iter().filter_map(|it| it.json["history"].as_str()));
+    if histories.len() > 1 {
+        warning(&format!(
+            "these backups are of {} histories. Each restore begins one, and so does an empty \
+             reinstallation, whose positions count from I1 again.",
+            histories.len()
+        ));
+    }
 }
 
 fn warn(oldest_first: &[Backup], installations: usize) {

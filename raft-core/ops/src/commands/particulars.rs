@@ -44,6 +44,11 @@ pub trait Target: Args {
 
     fn wants_json(&self) -> bool;
 
+    /// Returns the value of `--backup-recipients` in a file of settings that clap does not see.
+    fn recipients(&self) -> anyhow::Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
     /// Returns the node for a call whose work `takes` up to this time.
     fn node(&self, program: Program, takes: Duration) -> anyhow::Result<LocalNode> {
         let limit = takes.saturating_add(ANSWER_TIMEOUT);

@@ -14,14 +14,18 @@ use crate::admin::socket::{REMOVED, SOCKET};
 use crate::backup::catalogue::Backup;
 use crate::backup::request::BACKED_UP;
 use crate::backup::restore::{HoldGuard, RivalGuard, give_to_owner, running_others, wanted};
+use crate::backup::source::{self, IdentityFlag, PlainFile};
 use crate::cli::confirmation::Confirmation;
 use crate::cli::output::{line, warning};
 use crate::commands::particulars::{Destination, NewNode, Particulars};
 
 #[derive(Debug, Args)]
 pub struct RestoreArgs<D: Destination> {
-    /// File from `backup`. If it is empty or foreign, a terminal is asked first.
+    /// File from `backup`, s3:// URL from `backups`, or - for standard input. If it is empty or
+    /// foreign, a terminal is asked first.
     file: PathBuf,
+    #[command(flatten)]
+    identity: IdentityFlag,
     #[command(flatten)]
     confirmation: Confirmation,
     #[command(flatten)]
@@ -55,15 +59,19 @@ impl<D: Destination> RestoreArgs<D> {
             !self.file.is_dir(),
             "{shown} is a directory: `backups {shown}` lists its files; name one of them"
         );
-        let backup = Backup::read(&self.file, of.content)?;
-        if let Some(doubt) = backup.doubt(backup_dir.as_deref(), of.content) {
-            warning(&doubt);
+        let identity = self.identity.read(&self.file)?;
+        let plain = PlainFile::of(&self.file, identity, &config.data_dir).await?;
+        let backup = Backup::read(&plain.path, of.content)?.named(&self.file);
+        let mut doubts = Vec::from_iter(backup.doubt(backup_dir.as_deref(), of.content));
+        doubts.extend(source::doubt(&self.file).await);
+        if !doubts.is_empty() {
+            warning(&doubts.join(" "));
             self.confirmation.ask("The service will have only what this backup holds.")?;
         }
         // This follows the question, during which another cluster may have started.
         let wanted = wanted(config.clone(), attempt);
-        Box::pin(self.rivals.check(of.program, &config, &self.file, &wanted)).await?;
-        let restored = restore(&self.file, &wanted)?;
+        Box::pin(self.rivals.check(of.program, &config, &plain.path, &wanted)).await?;
+        let restored = restore(&plain.path, &wanted)?;
         record(of, &wanted.data_dir, "restore", shown.to_string());
         give_to_owner(&wanted.data_dir, &[])?;
         let hold = self.hold.settle(of.program, &config)?;

@@ -24,6 +24,13 @@ impl ClientThreads {
             .build()?;
         Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
     }
+
+    /// Starts one thread for other work that must not delay consensus.
+    pub(crate) fn single(name: &str) -> io::Result<Self> {
+        let runtime =
+            Builder::new_multi_thread().thread_name(name).worker_threads(1).enable_all().build()?;
+        Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
+    }
 }
 
 impl Drop for ClientThreads {

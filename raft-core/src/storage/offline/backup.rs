@@ -1,10 +1,11 @@
 //! Creates a backup of a stopped node, and verifies backups.
 
-use std::io::{self, BufWriter, Read, Write as _};
+use std::fs::File;
+use std::io::{self, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_core_disk::{FileWriter, ReadOnlyDisk};
+use raft_core_disk::ReadOnlyDisk;
 use raft_core_log::read_only::ReadOnlyLog;
 use raft_core_types::member::{ClusterId, NodeId};
 use raft_core_types::position::Position;
@@ -81,7 +82,7 @@ pub enum Tail {
 /// intact snapshot covers its purged entries, [`OfflineError::Refused`] if the file exists or
 /// nothing was ever committed on this node. No file is created in these cases.
 pub fn backup(data_dir: &Path, to: &Path, tail: Tail) -> Result<BackupSummary, OfflineError> {
-    backup_log(data_dir, to, tail, None)
+    backup_log(data_dir, to, None, tail, None)
 }
 
 /// Works like [`backup`], and leaves out the entry at `position` and all later ones. Restore it to
@@ -94,12 +95,23 @@ pub fn backup_before(
     to: &Path,
     position: Position,
 ) -> Result<BackupSummary, OfflineError> {
-    backup_log(data_dir, to, Tail::Whole, Some(position))
+    backup_log(data_dir, to, None, Tail::Whole, Some(position))
 }
 
+/// Works like [`backup`] with the whole log, or like [`backup_before`], and writes to a stream.
+pub fn backup_to_stream(
+    data_dir: &Path,
+    to: &mut dyn Write,
+    before: Option<Position>,
+) -> Result<BackupSummary, OfflineError> {
+    backup_log(data_dir, Path::new("the backup's stream"), Some(to), Tail::Whole, before)
+}
+
+/// With a `stream`, `to` only names it in errors.
 fn backup_log(
     data_dir: &Path,
     to: &Path,
+    stream: Option<&mut dyn Write>,
     tail: Tail,
     before: Option<Position>,
 ) -> Result<BackupSummary, OfflineError> {
@@ -119,7 +131,10 @@ fn backup_log(
     let (snapshot, passed_over) = newest_sound(files.disk(), &data_dir.join("snapshots"))?;
     let source = BackupContent::new(&log, dir.path(), snapshot, tail, before)?;
     let head = head_of(&files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
-    write_aside(to, |aside, _| source.write(aside, to, &head, &mut |_, _| {}))?;
+    match stream {
+        Some(stream) => source.write(stream, to, &head, &mut |_, _| {})?,
+        None => write_aside(to, |aside, _| source.write(aside, to, &head, &mut |_, _| {}))?,
+    }
     Ok(BackupSummary { passed_over, ..summary_of(&head) })
 }
 
@@ -129,7 +144,12 @@ fn backup_log(
 /// [`OfflineError::Damaged`] names the offset; [`OfflineError::Refused`] if a later version wrote
 /// its format.
 pub fn verify_backup(file: &Path) -> Result<BackupSummary, OfflineError> {
-    let mut reader = BackupReader::open(file)?;
+    verify_stream(&mut File::open(file).map_err(|source| OfflineError::io(file, source))?, file)
+}
+
+/// Works like [`verify_backup`] on a stream, which errors call `name`.
+pub fn verify_stream(from: &mut dyn Read, name: &Path) -> Result<BackupSummary, OfflineError> {
+    let mut reader = BackupReader::new(from, name)?;
     while reader.next()?.is_some() {}
     Ok(summary_of(&reader.head))
 }
@@ -286,7 +306,7 @@ impl<'a> BackupContent<'a> {
 
     fn write(
         &self,
-        aside: FileWriter,
+        aside: impl Write,
         to: &Path,
         head: &BackupHead,
         progress: &mut dyn FnMut(u64, u64),

@@ -64,6 +64,13 @@ impl PendingBackup {
         self.unconfirmed.as_ref()
     }
 
+    /// Returns the position of the last entry in the backup.
+    #[must_use]
+    pub fn last(&self) -> Position {
+        let proto::Position { term, index } = self.head.last.unwrap_or_default();
+        Position { term, index }
+    }
+
     /// Returns about how large the backup will be.
     #[must_use]
     pub fn estimated_bytes(&self) -> u64 {

@@ -2,4 +2,5 @@
 
 mod commands;
 mod lost_volumes;
+mod offsite;
 mod site;

@@ -21,9 +21,9 @@ const BLOCK_BYTES: usize = 256 << 10;
 /// A backup that is being read.
 ///
 /// Invariant: the parts returned so far are those that the writer wrote, in the same order.
-pub(crate) struct BackupReader {
+pub(crate) struct BackupReader<R = File> {
     path: PathBuf,
-    from: BufReader<File>,
+    from: BufReader<R>,
     offset: u64,
     hash: Sha256,
     /// Metadata of the backup.
@@ -48,9 +48,16 @@ impl BackupReader {
     /// Opens a backup and reads its head.
     pub(crate) fn open(path: &Path) -> Result<BackupReader, OfflineError> {
         let file = File::open(path).map_err(|source| OfflineError::io(path, source))?;
+        BackupReader::new(file, path)
+    }
+}
+
+impl<R: Read> BackupReader<R> {
+    /// Reads the head from a stream, which errors call `path`.
+    pub(crate) fn new(from: R, path: &Path) -> Result<Self, OfflineError> {
         let mut reader = BackupReader {
             path: path.to_owned(),
-            from: BufReader::with_capacity(BLOCK_BYTES, file),
+            from: BufReader::with_capacity(BLOCK_BYTES, from),
             offset: 0,
             hash: Sha256::new(),
             head: BackupHead::default(),
@@ -62,6 +69,9 @@ impl BackupReader {
         };
         let front = reader.take(FRONT_BYTES)?;
         let [magic, version, length, check] = split(&front);
+        if front.starts_with(b"age-encryption.org/") {
+            return Err(OfflineError::refused(path, "is encrypted; decrypt it with `age` first"));
+        }
         if magic != MAGIC {
             return Err(reader.damaged(0, "it is not a backup file"));
         }

@@ -1,0 +1,25 @@
+//! The settings of scheduled backups.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use telegraph_service::BackupSchedule;
+
+use crate::settings::Settings;
+use crate::settings::flags::DurationFlag;
+
+impl Settings {
+    pub(super) fn schedule(&self, directory: PathBuf) -> BackupSchedule {
+        let every = self.backup_every.map_or(Duration::from_hours(24), |DurationFlag(time)| time);
+        BackupSchedule { directory, every, keep: self.backup_keep.unwrap_or(7) }
+    }
+
+    pub(super) fn uploads(&self) -> Option<BackupSchedule> {
+        let url = self.backup_url.as_deref()?.trim();
+        (!url.is_empty()).then(|| self.schedule(url.into()))
+    }
+
+    pub(super) fn has_backups(&self) -> bool {
+        self.backup_dir.is_some() || self.uploads().is_some()
+    }
+}

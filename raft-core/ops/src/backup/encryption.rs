@@ -1,0 +1,145 @@
+//! Encrypts backups with age. A node has only public keys, so it cannot open what it has written.
+
+use std::fmt;
+use std::io::{self, BufRead, IsTerminal as _, Read, Write};
+use std::path::Path;
+
+use anyhow::{Context as _, Result, bail, ensure};
+
+/// Beginning of every file of age.
+pub(crate) const MAGIC: &[u8] = b"age-encryption.org/";
+
+/// Size at which a file is no list of keys.
+const IDENTITY_MAX_BYTES: u64 = 1 << 20;
+
+#[cfg(not(feature = "encryption"))]
+const NOT_BUILT: &str = "this program was built without the feature `encryption` of raft-core-host";
+
+/// The public keys to which backups are encrypted. Without any, backups stay plain.
+#[derive(Clone, Debug, Default)]
+pub struct Recipients(Vec<String>);
+
+impl Recipients {
+    /// Takes keys that are separated by commas or white space. An error repeats none of them,
+    /// because one may be a private key.
+    pub fn parse(texts: &[String]) -> Result<Recipients> {
+        let words = texts.iter().flat_map(|it| it.split(',')).flat_map(str::split_whitespace);
+        let recipients = Recipients(words.map(str::to_lowercase).collect());
+        ensure!(
+            !recipients.0.iter().any(|it| it.starts_with("age-secret-key-")),
+            "a private key must stay off the nodes; give the public one, from `age-keygen -y FILE`"
+        );
+        recipients.encrypt(&mut io::sink(), |_| Ok(()))?;
+        Ok(recipients)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Passes on what `write` writes. If that fails, the output lacks its end, which age notices.
+    pub(crate) fn encrypt<T>(
+        &self,
+        to: &mut dyn Write,
+        write: impl FnOnce(&mut dyn Write) -> Result<T>,
+    ) -> Result<T> {
+        if self.is_empty() {
+            return write(to);
+        }
+        #[cfg(not(feature = "encryption"))]
+        bail!(NOT_BUILT);
+        #[cfg(feature = "encryption")]
+        {
+            let keys = self.0.iter().map(|it| public_key(it)).collect::<Result<Vec<_>>>()?;
+            let encryptor = age::Encryptor::with_recipients(keys.iter().map(AsRef::as_ref))?;
+            let mut encrypted = encryptor.wrap_output(to)?;
+            let written = write(&mut encrypted)?;
+            encrypted.finish()?;
+            Ok(written)
+        }
+    }
+}
+
+#[cfg(feature = "encryption")]
+fn public_key(text: &str) -> Result<Box<dyn age::Recipient>> {
+    #[expect(deprecated, reason = "`age-keygen` makes such keys by default")]
+    if let Ok(key) = text.parse::<age::x25519::Recipient>() {
+        return Ok(Box::new(key));
+    }
+    match text.parse::<age::pq::Recipient>() {
+        Ok(key) => Ok(Box::new(key)),
+        Err(_) => bail!("expected whole public keys from `age-keygen`, which begin with age1"),
+    }
+}
+
+/// The private keys in a file from `age-keygen`.
+#[derive(Clone)]
+pub struct Identity(#[cfg_attr(not(feature = "encryption"), expect(dead_code))] String);
+
+impl Identity {
+    /// Reads a file, or standard input for `-`. Blocks.
+    pub fn read(file: &Path) -> Result<Identity> {
+        let read = || {
+            let mut bytes = Vec::new();
+            open(file)?.take(IDENTITY_MAX_BYTES).read_to_end(&mut bytes)?;
+            ensure!(
+                !bytes.starts_with(MAGIC) && !bytes.starts_with(b"-----BEGIN AGE"),
+                "it is encrypted itself; pipe `age --decrypt FILE` into `--identity -`"
+            );
+            let text = raft_core_disk::text::decode(&bytes)?;
+            ensure!(text.contains("AGE-SECRET-KEY-"), "it has no private key from `age-keygen`");
+            Ok(Identity(Vec::from_iter(text.lines().map(str::trim)).join("\n")))
+        };
+        read().with_context(|| format!("--identity {}", file.display()))
+    }
+
+    #[cfg(feature = "encryption")]
+    pub(crate) fn decrypt(&self, from: impl BufRead + 'static) -> Result<Box<dyn Read>> {
+        let keys = age::IdentityFile::from_buffer(self.0.as_bytes())?.into_identities()?;
+        let decrypted = age::Decryptor::new_buffered(from)
+            .and_then(|it| it.decrypt(keys.iter().map(|key| &**key as &dyn age::Identity)));
+        match decrypted {
+            Ok(plain) => Ok(Box::new(Decrypted(plain))),
+            Err(age::DecryptError::NoMatchingKeys) => {
+                bail!("it is encrypted to other keys than those of --identity")
+            }
+            Err(error) => bail!("it is damaged or cut short: {error}"),
+        }
+    }
+
+    #[cfg(not(feature = "encryption"))]
+    pub(crate) fn decrypt(&self, _: impl BufRead) -> Result<Box<dyn Read>> {
+        bail!(NOT_BUILT)
+    }
+}
+
+/// Names the cause of what age calls a decryption error.
+#[cfg(feature = "encryption")]
+struct Decrypted<R>(R);
+
+#[cfg(feature = "encryption")]
+impl<R: Read> Read for Decrypted<R> {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        self.0.read(to).map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {
+                io::Error::new(error.kind(), "it is damaged or cut short")
+            }
+            _ => error,
+        })
+    }
+}
+
+impl fmt::Debug for Identity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Identity")
+    }
+}
+
+/// Opens a file, or standard input for `-`.
+pub(crate) fn open(file: &Path) -> Result<Box<dyn Read + Send>> {
+    if file != "-" {
+        return Ok(Box::new(std::fs::File::open(file)?));
+    }
+    ensure!(!io::stdin().is_terminal(), "standard input is a terminal; redirect it from a file");
+    Ok(Box::new(io::stdin()))
+}

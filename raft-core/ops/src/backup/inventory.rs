@@ -1,0 +1,163 @@
+//! What the names in a store say about its backups, which a node may be unable to read.
+//!
+//! ```text
+//! HISTORY/20270101T120000Z-T5-I77.backup.age    time and last position; `.age` if encrypted
+//! HISTORY/members/MARK                          empty; one for each data directory that took part
+//! ```
+//!
+//! Invariant: a cluster counts and deletes only in a history that has the mark of one of its
+//! members. A mark derives from the random id of a data directory, so neither a reinstallation nor
+//! a restored cluster has one, even under the same cluster id.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chrono::NaiveDateTime;
+use raft_core::{Node, Position};
+use sha2::{Digest as _, Sha256};
+
+use crate::clock::utc;
+
+const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
+const MEMBERS: &str = "/members/";
+
+/// Length of a mark, and of the id of a history, which is its first mark.
+const MARK_BYTES: usize = 8;
+
+/// The parts of a backup's name. Within a history, newer data is greater, whatever the clocks said.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BackupName {
+    pub(crate) history: String,
+    pub(crate) last: Position,
+    pub(crate) time_unix_ms: u64,
+    pub(crate) is_encrypted: bool,
+}
+
+impl BackupName {
+    /// Reads the last two parts of a path or URL.
+    pub(crate) fn parse(path: &str) -> Option<BackupName> {
+        let mut parts = path.rsplit('/');
+        let (stem, extension) = parts.next()?.split_once('.')?;
+        let (time, last) = stem.split_once('-')?;
+        let time = NaiveDateTime::parse_from_str(time, TIME_FORMAT).ok()?.and_utc();
+        let name = BackupName {
+            history: parts.next().filter(|it| is_mark(it))?.into(),
+            last: last.parse().ok()?,
+            time_unix_ms: time.timestamp_millis().try_into().ok()?,
+            is_encrypted: extension == "backup.age",
+        };
+        path.ends_with(&name.to_string()).then_some(name)
+    }
+}
+
+impl std::fmt::Display for BackupName {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let time = utc(self.time_unix_ms).format(TIME_FORMAT);
+        let extension = if self.is_encrypted { "backup.age" } else { "backup" };
+        write!(f, "{}/{time}-{}.{extension}", self.history, self.last)
+    }
+}
+
+fn is_mark(text: &str) -> bool {
+    hex::decode(text).is_ok_and(|bytes| bytes.len() == MARK_BYTES)
+}
+
+/// Returns the marks of this node and the other members.
+pub(crate) fn marks(node: &Node) -> BTreeSet<String> {
+    let cluster = Sha256::new_with_prefix(node.cluster_id().as_bytes());
+    let members = node.members();
+    let incarnations = members.iter().filter_map(|it| it.incarnation).chain([node.incarnation()]);
+    let hashes = incarnations.map(|it| cluster.clone().chain_update(it).finalize());
+    hashes.map(|hash| hex::encode(&hash[..MARK_BYTES])).collect()
+}
+
+/// The sizes of all that a store holds, by name.
+pub(crate) struct Inventory(pub(crate) BTreeMap<String, u64>);
+
+impl Inventory {
+    pub(crate) fn history_of(&self, marks: &BTreeSet<String>) -> Option<&str> {
+        let mut all = self.0.keys().filter_map(|name| name.split_once(MEMBERS));
+        all.find_map(|(history, mark)| {
+            (is_mark(history) && marks.contains(mark)).then_some(history)
+        })
+    }
+
+    /// Returns the names of the marks that a history lacks.
+    pub(crate) fn missing_marks(&self, history: &str, marks: &BTreeSet<String>) -> Vec<String> {
+        let names = marks.iter().map(|mark| format!("{history}{MEMBERS}{mark}"));
+        names.filter(|name| !self.0.contains_key(name)).collect()
+    }
+
+    /// Returns the backups of all histories directly below the location.
+    pub(crate) fn backups(&self) -> BTreeSet<BackupName> {
+        let direct =
+            self.0.iter().filter(|(name, size)| name.matches('/').count() == 1 && **size > 0);
+        direct.filter_map(|(name, _)| BackupName::parse(name)).collect()
+    }
+
+    /// Returns the backups of a history that are older than those of `keep` periods. Duplicates
+    /// within a period thus displace nothing.
+    pub(crate) fn surplus(&self, history: &str, period_ms: u64, keep: usize) -> Vec<BackupName> {
+        let mut periods = BTreeSet::new();
+        let newest_first = self.backups().into_iter().rev().filter(|it| it.history == history);
+        let surplus = newest_first.skip_while(|it| {
+            periods.insert(it.time_unix_ms / period_ms);
+            periods.len() <= keep
+        });
+        surplus.collect()
+    }
+
+    /// Returns a backup of another history that has come further than that of `chosen` ever did. A
+    /// restore continues the index, and a reinstallation begins anew.
+    pub(crate) fn longer_history(&self, chosen: &BackupName) -> Option<BackupName> {
+        let all = self.backups().into_iter();
+        let longest = all.max_by_key(|it| (it.last.index, it.history == chosen.history));
+        longest.filter(|it| it.history != chosen.history)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OURS: &str = "00000000000000aa";
+
+    fn inventory() -> Inventory {
+        let names = [
+            "00000000000000aa/members/one",
+            // The clock was ahead.
+            "00000000000000aa/20990101T000000Z-T1-I5.backup",
+            "00000000000000aa/20270101T000000Z-T1-I9.backup.age",
+            "00000000000000aa/20270102T000000Z-T1-I10.backup.age",
+            "00000000000000aa/20270102T060000Z-T2-I11.backup.age",
+            "00000000000000aa/20270103T000000Z-T2-I12.backup.age.unfinished-write",
+            "00000000000000aa/before-the-upgrade.backup",
+            "00000000000000bb/members/two",
+            "00000000000000bb/20260101T000000Z-T1-I900.backup",
+            "copy/00000000000000aa/members/three",
+            "copy/00000000000000aa/20200101T000000Z-T1-I1.backup",
+        ];
+        Inventory(names.map(|name| (name.to_owned(), 1)).into())
+    }
+
+    #[test]
+    fn retention_deletes_only_the_oldest_data_of_its_own_history() {
+        for (keep, expected) in [(1, &[9, 5][..]), (2, &[5]), (3, &[])] {
+            let surplus = inventory().surplus(OURS, 86_400_000, keep);
+            assert_eq!(Vec::from_iter(surplus.iter().map(|it| it.last.index)), expected);
+        }
+    }
+
+    #[test]
+    fn a_history_belongs_to_those_who_share_a_member_with_it() {
+        assert_eq!(inventory().history_of(&["new".into(), "one".into()].into()), Some(OURS));
+        assert_eq!(inventory().history_of(&["new".into(), "three".into()].into()), None);
+    }
+
+    #[test]
+    fn only_the_backups_of_a_shorter_history_are_doubted() {
+        for backup in inventory().backups() {
+            let longer = inventory().longer_history(&backup).map(|it| it.last.index);
+            assert_eq!(longer, (backup.history == OURS).then_some(900));
+        }
+    }
+}

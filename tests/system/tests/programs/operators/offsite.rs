@@ -1,0 +1,157 @@
+//! Backups that leave the machine. The stage `object-store` has the tests with a real store.
+
+use std::fs::{self, File};
+use std::net::TcpListener;
+use std::process::{Command, Output};
+
+use telegraph_test_support::{Terminal, free_port, shown};
+
+use crate::operators::site::{Kind, Site, with_both};
+
+const PUBLIC: &str = "age130q55scsh3d7gcgaccu7hnr3pvyv8khm6tjc9h57deqhlwuacvfqjy6hx5";
+const PRIVATE: &str = "AGE-SECRET-KEY-18VC77GG9KHJK62960W828FKUWNA4T5W4NUC7GW9PRE0SYTXJP7WSMLWV3T";
+const OTHER: &str = "AGE-SECRET-KEY-1X7K6ZLXP7AUJ5P60VUA9HWZMKVXX2NZY0RFYJ3UJQW2FVUCU50VQ3UXPWN";
+
+fn piped_backup(site: &Site, flags: &str) -> Vec<u8> {
+    let made = site.command(&format!("backup - {flags}")).output().unwrap();
+    assert!(made.status.success() && !site.path("-").exists(), "{}", shown(&made));
+    made.stdout
+}
+
+fn piped_restore(site: &Site, bytes: &[u8]) -> Output {
+    fs::write(site.path("piped"), bytes).unwrap();
+    let mut restore = site.command(&format!("restore - --identity key {}", site.alone(1, 1)));
+    restore.stdin(File::open(site.path("piped")).unwrap()).output().unwrap()
+}
+
+fn names_alice(bytes: &[u8]) -> bool {
+    bytes.windows(5).any(|it| it == b"alice")
+}
+
+#[test]
+fn a_stream_is_restored_whole_or_not_at_all() {
+    with_both(|site| {
+        fs::write(site.path("key"), format!("\u{feff}# Saved on Windows\r\n{PRIVATE} \r\n"))
+            .unwrap();
+        let node = site.serve(0, &site.alone(0, 1));
+        site.write("https", "alice");
+        let terminal = Terminal::start(&site.command("backup -"));
+        terminal.see("is a terminal");
+        assert_eq!(terminal.ends(), Some(1));
+        let encrypted = format!("--backup-recipients {PUBLIC}");
+        let mut streams =
+            vec![piped_backup(site, ""), piped_backup(site, &format!("{encrypted} --snapshot"))];
+        drop(node);
+        streams.extend([piped_backup(site, ""), piped_backup(site, &encrypted)]);
+        assert_eq!(
+            Vec::from_iter(streams.iter().map(|it| names_alice(it))),
+            [true, false, true, false]
+        );
+        for whole in streams {
+            fs::create_dir(site.path("n1")).unwrap();
+            for length in [0, 30, whole.len() / 2, whole.len() - 1] {
+                let refused = piped_restore(site, &whole[..length]);
+                assert!(shown(&refused).contains("cut short"), "{length}: {}", shown(&refused));
+                assert_eq!(refused.status.code(), Some(1));
+                assert_eq!(site.path("n1").read_dir().unwrap().count(), 0);
+            }
+            let restored = piped_restore(site, &whole);
+            assert!(restored.status.success(), "{}", shown(&restored));
+            assert!(names_alice(&piped_backup(site, "--data-dir n1")));
+            fs::remove_dir_all(site.path("n1")).unwrap();
+        }
+    });
+}
+
+#[test]
+fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
+    with_both(|site| {
+        fs::write(site.path("key"), PRIVATE).unwrap();
+        fs::write(site.path("other"), OTHER).unwrap();
+        let node = site.serve(0, &site.alone(0, 1));
+        for name in ["alice", "bob", "carol"] {
+            site.write("https", name);
+        }
+        drop(node);
+        let schedule = "--backup-dir backups --backup-keep 1 --backup-every 360d";
+        let flags = format!("{} {schedule} --backup-recipients {PUBLIC}", site.alone(0, 1));
+        let node = site.serve(0, &flags);
+        site.comes_to("backups backups", 0, "encrypted");
+        let good = site.objects("backups backups")[0]["file"].as_str().unwrap().to_owned();
+        assert!(!names_alice(&fs::read(site.path(&good)).unwrap()));
+        site.ends("backups backups --identity key", 0, "intact");
+        site.ends("backups backups --identity other", 1, "encrypted to other keys");
+        site.lose(0, node);
+
+        let waiting = site.serve(0, &format!("{flags} --wait-for-restore true"));
+        site.comes_to("health", 3, "backups holds backups");
+        drop(waiting);
+        let _empty = site.serve(0, &flags);
+        site.comes_to("backups backups", 0, "2 histories");
+        let all = site.objects("backups backups");
+        let empty = all.iter().filter_map(|it| it["file"].as_str()).find(|it| *it != good).unwrap();
+        let restore = |nth, file: &str| format!("restore {file} {}", site.alone(nth, 1));
+        site.ends(&(restore(2, empty) + " --identity key"), 0, "ANOTHER HISTORY");
+        site.ends(&restore(1, &good), 1, "--identity");
+        let said = site.ends(
+            &(restore(1, &good) + " --identity key"),
+            0,
+            site.either("3 accounts", "3 commands"),
+        );
+        assert!(!said.contains("warning"), "{said}");
+    });
+}
+
+fn uploading(site: &Site, port: u16, flags: &str) -> Command {
+    let mut serve =
+        site.command(&format!("serve {} --backup-url s3://b/p {flags}", site.alone(0, 1)));
+    serve.env("AWS_ENDPOINT_URL_S3", format!("http://127.0.0.1:{port}"));
+    serve.envs([("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", "key")]);
+    serve
+}
+
+#[test]
+fn a_silent_or_absent_store_holds_up_no_write_but_keeps_a_guarded_cluster_from_forming() {
+    with_both(|site| {
+        let waiting = site.start(0, uploading(site, free_port(), "--wait-for-restore true"));
+        site.comes_to("health", 3, "until the bucket can be read");
+        drop(waiting);
+        let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+        let _node = site.start(0, uploading(site, silent.local_addr().unwrap().port(), ""));
+        site.write("https", "alice");
+        drop(silent);
+        site.comes_to("status", 0, "uploads fail");
+    });
+}
+
+#[test]
+fn wrong_locations_and_keys_are_refused_at_the_start() {
+    with_both(|site| {
+        for (flags, words) in [
+            ("--backup-url https://store/b", "expected s3://BUCKET/PREFIX"),
+            ("--backup-url s3://store:9000/b", "AWS_ENDPOINT_URL"),
+            ("--backup-dir s3://b/p", "belongs in --backup-url"),
+            ("--backup-recipients age1cut", "whole public keys"),
+            (&format!("--backup-recipients {PRIVATE}"), "a private key"),
+        ] {
+            let said = site.ends(&format!("serve {} {flags}", site.alone(0, 1)), 2, words);
+            assert!(!said.contains(PRIVATE));
+        }
+    });
+}
+
+#[test]
+fn hosted_nodes_take_certificates_for_another_name() {
+    let issuer = Site::new(Kind::Manager);
+    let site = Site::new(Kind::Host);
+    for (from, to) in
+        [("ca.pem", "ca.pem"), ("manager.pem", "node.pem"), ("manager.key", "node.key")]
+    {
+        fs::copy(issuer.path("certs").join(from), site.path("certs").join(to)).unwrap();
+    }
+    let flags = |nth| site.flags(nth, 2) + " --server-name telegraph-manager";
+    let _nodes = [0, 1].map(|nth| site.serve(nth, &flags(nth)));
+    site.write("https", "alice");
+    site.ends("backup saved", 0, "");
+    site.comes_to(&format!("restore saved {}", flags(2)), 1, "do not restore it");
+}
