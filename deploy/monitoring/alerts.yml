@@ -79,6 +79,14 @@ groups:
         annotations:
           summary: No manager has made any backup.
           runbook: "\"Backups\""
+      # Another manager may take the attempts over, which must not restart the half hour.
+      - alert: UploadFailing
+        expr: max(telegraph_upload_failing) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Backups do not reach the bucket. `telegraph-manager status` gives the reason.
+          runbook: "\"Uploads fail\""
       - alert: ReplicaDiffers
         expr: raft_replica_differs == 1 or raft_replica_fenced == 1
         labels: {severity: critical}

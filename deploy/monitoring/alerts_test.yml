@@ -154,6 +154,25 @@ tests:
           - {labels: '{alertname="KeyLogDiverged"}', value: 1}
           - {labels: '{alertname="KeyLogHalfFull"}', value: 1}
 
+  - name: uploads fail briefly, then for long under two leaders, and then succeed
+    interval: 1m
+    input_series:
+      - {series: 'raft_is_leader{instance="a"}', values: '1x39 0x30'}
+      - {series: 'raft_is_leader{instance="b"}', values: '0x39 1x30'}
+      - {series: 'telegraph_upload_failing{instance="a"}', values: '1x9 0x9 1x19 0x30'}
+      - {series: 'telegraph_upload_failing{instance="b"}', values: '0x39 1x19 0x10'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 45m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 55m
+        exp_samples:
+          - {labels: '{alertname="UploadFailing"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 65m
+        exp_samples: []
+
   - name: a relay fills, hangs, and leaves the DNS
     interval: 1m
     input_series:
