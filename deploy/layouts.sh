@@ -95,9 +95,36 @@ server_restore() {
   set_up_server --restore /root/now.backup
   wait_until "the first backup" in_server telegraph-manager backups /var/lib/telegraph-backups
   [[ $(in_server telegraph-manager backups /var/lib/telegraph-backups) != *EMPTY* ]]
+  server_returns_from_bucket
 }
 
-server_down() { [[ -z ${server:-} ]] || { kill "$server"; wait "$server"; }; }
+# Only the settings and an encrypted backup in MinIO are left. The server never stores the key.
+server_returns_from_bucket() {
+  local before object options
+  start_minio "$created/minio" http 10.94.0.1
+  cp "$created/minio/s3.env" "$created/server/root/"
+  options=(--backup-url "$bucket" --s3 /root/s3.env --backup-recipients "$recipient")
+  set_up_server "${options[@]}"
+  before=$(server_state)
+  says "were not changed" set_up_server --backup-recipients age1wrong
+  set_up_server "${options[@]}"
+  set_up_server
+  [[ $(server_state) == "$before" && $(in_server stat --format %U:%a /etc/telegraph/s3.env) == root:600 ]]
+  wait_until "an upload" says .backup.age server_lists_bucket
+  object=$(server_lists_bucket | newest_in)
+  in_server systemctl stop telegraph-manager
+  in_server sh -ec 'rm -r /var/lib/telegraph*'
+  says "waits for a restore" set_up_server
+  says --identity set_up_server --restore "$object"
+  set_up_server --restore "$object" --identity - <"$created/minio/identity"
+  server_manager account show alice
+  set_up_server --backup-url off --backup-recipients off
+  [[ $(in_server grep -c ^backup- /etc/telegraph/manager.toml) == 1 ]]
+}
+
+server_lists_bucket() { in_server sh -ac ". /etc/telegraph/s3.env; telegraph-manager backups $bucket"; }
+
+server_down() { stop_minio; [[ -z ${server:-} ]] || { kill "$server"; wait "$server"; }; }
 
 compose_up() {
   network=$stack-compose

@@ -2,13 +2,16 @@
 # Sets up one server for friends: a manager with registration by invitation and daily backups, and a
 # relay. Run it as root on a machine with systemd. Packages install it as telegraph-setup.
 #
-#   setup.sh HOST [--port PORT] [--relay-port PORT] [--programs DIR] [--restore FILE]
+#   setup.sh HOST [--port PORT] [--relay-port PORT] [--programs DIR] [--restore FILE|URL [--identity FILE|-]]
+#            [--backup-url s3://BUCKET/PREFIX|off] [--s3 FILE] [--backup-recipients AGE_KEY,...|off]
 #   setup.sh --uninstall
 #
 # HOST is the name or IP address by which people reach this machine. The ports are 8000 and 7443 unless
 # given. --programs installs telegraph-manager and telegraph-relay from DIR.
 # Running it again keeps keys, accounts and settings, and prints another invitation link.
 # --restore starts from a backup, on a machine that has your copy of /etc/telegraph and no accounts.
+# --backup-url uploads the backups, with the AWS variables in the file of --s3.
+# --backup-recipients encrypts them. A restore then needs --identity, the private key, which is not stored.
 # --uninstall removes what this command has installed, and keeps keys, accounts, settings and backups.
 set -euo pipefail
 umask 022
@@ -26,7 +29,7 @@ mark='# The set-up command replaces this file, unless you edit it: '
 released='9d117db532e4aab08d375f1b1284d36215ced3946083e0d7e08105b71533834c
 7ec0ae5fb2b64e83fa18d1f6bc14d84ae9727f5350554e66f768c6a6a38e7efa'
 # The services do not see this shell's settings, so the commands below must not either.
-unset "${!TELEGRAPH_@}"
+unset "${!TELEGRAPH_@}" "${!AWS_@}"
 
 fail() { echo "${0##*/}: $1" >&2; exit "${2:-1}"; }
 usage() { sed -n '2,/^[^#]/s/^# \?//p' "$0"; }
@@ -49,6 +52,9 @@ check_arguments() {
       fail "'$number' is no port from 1 to 65535" 2
     fi
   done
+  [[ -z $s3_file || (-f $s3_file && $(grep -cvE "^(#.*|AWS_[A-Z_0-9]+=[^[:space:]\"'\\]+)?$" "$s3_file") == 0) ]] ||
+    fail "--s3 needs a file with lines such as AWS_REGION=eu-west-1, without quotes or spaces" 2
+  [[ -z $identity || -n $backup ]] || fail "--identity belongs to --restore" 2
 }
 
 # Takes the ports from the settings of an earlier run, and refuses to contradict them.
@@ -178,6 +184,32 @@ raft-listen = "127.0.0.1:$(free_port 7000)"
 END
 }
 
+# Copies settings from input to output, and changes one if its option was given: `with_setting KEY OPTION VALUE`.
+with_setting() {
+  case $2 in
+    '') cat ;;
+    off) sed "/^$1 *=/d" ;;
+    *) line="$1 = $3" awk "/^$1 *=/"' { $0 = ENVIRON["line"]; found = 1 } 1; END { if (!found) print ENVIRON["line"] }' ;;
+  esac
+}
+
+configure_backups() {
+  if [[ -n $url$recipients ]]; then
+    with_setting backup-url "$url" "\"$url\"" <"$config" |
+      with_setting backup-recipients "$recipients" "[\"${recipients//,/\", \"}\"]" >"$scratch/manager.toml"
+    telegraph-manager config print --config "$scratch/manager.toml" >/dev/null || fail "the settings were not changed" 2
+    update telegraph-manager "$config" "$(<"$scratch/manager.toml")"
+  fi
+  [[ -z $s3_file ]] || (umask 077 && update telegraph-manager "$etc/s3.env" "$(<"$s3_file")")
+  [[ ! -e $etc/s3.env ]] || chmod 600 "$etc/s3.env"
+}
+
+# Runs a command with the service's AWS variables.
+with_s3() (
+  while read -r line; do export "${line?}"; done < <(grep -s ^AWS_ "$etc/s3.env")
+  "$@"
+)
+
 # A manager that has backups but no data forms no cluster, however long this script waits.
 check_for_lost_data() {
   local health
@@ -192,10 +224,14 @@ restore() {
   local staged=restored-$$
   [[ -z $(telegraph-manager volume describe "$data") ]] || fail "nothing was restored, because $data has data. To keep it, leave out
 --restore. To give it up, run 'systemctl stop telegraph-manager', and move its contents away"
+  if [[ $backup == s3://* || -n $identity ]]; then
+    with_s3 telegraph-manager volume fetch "$backup" "$scratch/fetched.backup" ${identity:+"--identity=$identity"} >/dev/null
+    backup=$scratch/fetched.backup
+  fi
   telegraph-manager volume check "$backup"
   systemctl stop telegraph-manager
   install -d -m 700 -o telegraph -g telegraph "$data" "$data/$staged"
-  telegraph-manager restore "$backup" --config "$config" --data-dir "$data/$staged" | sed -n 1p
+  with_s3 telegraph-manager restore "$backup" --config "$config" --data-dir "$data/$staged" | sed -n 1p
   telegraph-manager volume reset --restored "$staged" "$data"
 }
 
@@ -239,41 +275,55 @@ start_services() {
   done
 }
 
-host='' port='' relay_port='' programs='' backup='' uninstalls=''
+host='' port='' relay_port='' programs='' backup='' uninstalls='' identity='' url='' recipients='' s3_file=''
 while (($#)); do
   case $1 in
     --port) port=${2:?--port needs a number}; shift ;;
     --relay-port) relay_port=${2:?--relay-port needs a number}; shift ;;
     --programs) programs=${2:?--programs needs a directory}; shift ;;
-    --restore) backup=$(realpath -m -- "${2:?--restore needs a file}"); shift ;;
+    --restore) backup=${2:?--restore needs a file or an s3:// URL}; shift ;;
+    --identity) identity=${2:?--identity needs the file with your age key}; shift ;;
+    --backup-url) url=${2:?--backup-url needs s3://BUCKET/PREFIX or off}; shift ;;
+    --backup-recipients) recipients=${2:?--backup-recipients needs age keys or off}; shift ;;
+    --s3) s3_file=${2:?--s3 needs a file}; shift ;;
     --uninstall) uninstalls=yes ;;
     -h | --help) usage; exit ;;
     *) [[ -z $host && $1 != -* ]] || { usage >&2; exit 2; }; host=${1,,} ;;
   esac
   shift
 done
-[[ -z $uninstalls || -z $host$port$relay_port$programs$backup ]] || fail "--uninstall takes no other argument" 2
+[[ -z $uninstalls || -z $host$port$relay_port$programs$backup$identity$url$recipients$s3_file ]] ||
+  fail "--uninstall takes no other argument" 2
 [[ -n $uninstalls ]] || check_arguments
 ((EUID == 0)) || fail "run this as root"
 [[ -d /run/systemd/system ]] || fail "this machine does not run systemd; docs/operating/deploy.md has other ways"
 [[ -z $uninstalls ]] || { uninstall; exit; }
-[[ -z $backup || -f $backup ]] || fail "$backup is no file. 'telegraph-manager backups DIR' lists the backups of a directory" 2
+if [[ -n $backup && $backup != s3://* ]]; then
+  backup=$(realpath -m -- "$backup")
+  [[ -f $backup ]] || fail "$backup is no file. 'telegraph-manager backups DIR' lists the backups of a directory" 2
+fi
 [[ -z $backup || -e $config ]] || fail "first put your copy of $etc in its place: people trust only the keys in it"
 if [[ -e $config ]]; then check_earlier_run; else check_first_run; fi
 
+scratch=$(mktemp -d)
+trap 'rm -r "$scratch"' EXIT
 install_services
 [[ -e $config ]] || { create_keys; create_settings; }
+configure_backups
 grant_access
 [[ -z $backup ]] || restore
 start_services
 telegraph-manager roster renew --config "$config" "${authority[@]}" --unattended --wait 1m >/dev/null ||
   echo "The roster was not renewed. 'telegraph-manager status --config $config' says if it needs to be." >&2
 link=$(telegraph-manager account invite --config "$config" --link --reason set-up)
+url=$(sed -n 's/^backup-url *= *"\(.*\)".*/\1/p' "$config")
+copied="them and $etc"
+[[ -z $url ]] || copied=$etc
 
 cat <<END
 Telegraph runs on this machine, and starts with it.
 
-Daily backups go to /var/lib/telegraph-backups. Copy them and $etc to another machine.
+Daily backups go to /var/lib/telegraph-backups${url:+ and $url}. Copy $copied to another machine.
 For each further person, run: telegraph-manager account invite --link --config $config
 
 Open these TCP ports in your firewall: $port and $relay_port.

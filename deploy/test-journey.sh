@@ -5,7 +5,8 @@
 #   deploy/test-journey.sh PROGRAMS [server] [compose] [swarm] [published]
 #
 # PROGRAMS is the directory of the built programs. It needs Docker, Compose and jq. The layout `server`
-# also needs root, systemd-nspawn, and in TELEGRAPH_DEBIAN a tree of Debian with systemd and iproute2.
+# also needs root, systemd-nspawn, the programs of minio.sh, and in TELEGRAPH_DEBIAN a tree of Debian
+# with systemd and iproute2.
 # shellcheck disable=SC2317 # wait_until and the traps call these functions.
 set -euo pipefail
 if [[ ! -x ${1:-}/telegraph ]]; then
@@ -22,6 +23,7 @@ source deploy/common.sh
 source deploy/drills.sh
 source deploy/stack-drills.sh
 source deploy/layouts.sh
+source deploy/minio.sh
 
 # Runs `telegraph` in a new container with a device's profile: `on DEVICE DOCKER_OPTION ARGUMENT...`.
 on() {
