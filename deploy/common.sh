@@ -14,6 +14,8 @@ image=telegraph-manager:${TELEGRAPH_TAG:-latest} client_image=telegraph:${TELEGR
 stack=$TELEGRAPH_STACK
 of_stack="label=com.docker.stack.namespace=$stack"
 people="label=org.telegraph.people=$stack"
+# shellcheck source=deploy/bucket.sh
+source "$deploy/bucket.sh"
 # shellcheck source=deploy/relay.sh
 source "$deploy/relay.sh"
 # shellcheck source=deploy/roster.sh
@@ -173,7 +175,8 @@ stopped_manager() {
     echo "warning: old volumes on other hosts would form a second cluster. deploy/data.sh $1 handles all hosts" >&2
   fi
   while read -r setting; do
-    [[ -z $setting ]] || settings+=(--env "$setting")
+    # The bucket's keys are secrets, which only services get.
+    [[ -z $setting || $setting =~ ^(AWS_|TELEGRAPH_BACKUP_URL) ]] || settings+=(--env "$setting")
   done < <(docker service inspect --format '{{range .Spec.TaskTemplate.ContainerSpec.Env}}{{println .}}{{end}}' "$service")
   for file in ca.pem manager.pem manager.key relay.key; do
     [[ ! -e $TELEGRAPH_CERTS/$file ]] || settings+=(--volume "$TELEGRAPH_CERTS/$file:/run/secrets/$file:ro")
@@ -201,6 +204,9 @@ has_voters() {
   local status
   status=$(manager status) && [[ $status == *"voters    "$1", all answer"* ]]
 }
+
+waits_for_restore() { [[ $(manager status 2>&1) == *'holds backups'* ]]; }
+has_formed_or_waits() { has_voters '*' || waits_for_restore; }
 
 # Runs a command of telegraph for a person who is online.
 telegraph() { docker exec --interactive "$stack-$1" /telegraph "${@:2}"; }

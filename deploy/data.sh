@@ -3,12 +3,13 @@
 # whether Telegraph's managers run or not.
 #
 #   deploy/data.sh backup FILE           writes the newest data to a file on this machine
-#   deploy/data.sh list                  verifies and lists the backups of all hosts, the newest last
-#   deploy/data.sh restore FILE [--yes]  goes back to a file on this machine, or to HOST:FILE of the list
+#   deploy/data.sh list                  lists the backups of all hosts and of the bucket, the newest last
+#   deploy/data.sh restore FILE [--yes]  goes back to a file on this machine, or to an entry of the list
 #   deploy/data.sh recover               shows what is left after the loss of the quorum; with
 #                                        --accept-loss, makes a new cluster from the newest data
 #
 # With --from WORD, backup and recover use only the data of that host, manager or cluster.
+# An encrypted backup needs --identity FILE (- is the standard input). That key stays on this machine.
 set -euo pipefail
 shopt -s inherit_errexit
 # shellcheck source=deploy/common.sh
@@ -52,13 +53,15 @@ choose_survivor() {
   local found
   found=$(in_parallel "$hosts" on_volumes describe | sort -k 2)
   cut -d ' ' -f 2- <<<"$found"
-  [[ -z $from ]] || found=$(grep -F " $from " <<<"${found//$'\n'/ $'\n'} ") || refuse "no data belongs to $from"
-  found=$(docker run --rm --interactive --network none "$tool" volume choose "$@" <<<"$found")
+  found=$(docker run --rm --interactive --network none "$tool" volume choose ${from:+"--from=$from"} "$@" <<<"$found")
   read -r holder _ survivor _ <<<"$found"
   echo "The newest data is that of $survivor on $(host_name "$holder")."
 }
 
-back_up_survivor() { job "$holder" --mount "$(data_mount "$survivor")" --mount "$(backups_mount)" "$tool" backup "$1"; }
+# `back_up_survivor FILE [RECIPIENTS]`
+back_up_survivor() {
+  job "$holder" --mount "$(data_mount "$survivor")" --mount "$(backups_mount)" "$tool" backup "$1" ${2:+"--backup-recipients=$2"}
+}
 
 # Copies a backup from the job that `sender` describes to that of `receiver`: `carry FROM TO [--remove]`.
 carry() {
@@ -81,7 +84,7 @@ back_up() {
     [[ -z $absent ]] || echo "warning: these hosts cannot be asked, and may have newer data: $absent" >&2
     choose_survivor
   fi
-  back_up_survivor "$copy" >/dev/null
+  back_up_survivor "$copy" "${TELEGRAPH_BACKUP_RECIPIENTS:-}" >/dev/null
   sender=("$holder")
   receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$file")")
   carry "$copy" "/files/${file##*/}" --remove
@@ -90,6 +93,7 @@ back_up() {
 
 list_at() {
   local name
+  [[ $1 != s3://* ]] || { managers_job "$(this_host)" "$tool" backups "$1"; return; }
   name=$(host_name "$1")
   { job "$1" --user 0 --mount "$(backups_mount)" "$tool" backups /backups 2>&1 >&3 | sed "s/^/$name: /" >&2; } 3>&1 |
     sed --unbuffered "s| /backups/| $name:/backups/|"
@@ -97,7 +101,8 @@ list_at() {
 
 list() {
   [[ -z $absent ]] || echo "warning: these hosts cannot be asked: $absent" >&2
-  in_parallel "$hosts" list_at | LC_ALL=C sort
+  in_parallel "$hosts"$'\n'"${TELEGRAPH_BACKUP_URL:-}" list_at |
+    sed -E 's/^(intact|stored) +(.*)/~\2\t&/' | LC_ALL=C sort | cut -f 2-
 }
 
 # Prints each service with the number of tasks that it gets afterwards.
@@ -178,17 +183,43 @@ check_all_hosts() {
   check_image "$tool" "$hosts"
 }
 
+# Makes a file of this machine the backup that `sender` has at `path`.
+send_from_here() {
+  path=/files/${1##*/}
+  sender=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$1"),readonly")
+}
+
+# The key reaches only a container of this machine that has no network.
+decrypt() {
+  [[ $identity == - ]] || exec <"$identity"
+  docker run --rm --interactive --network none "${sender[@]:1}" --volume "$scratch:/plain" "$tool" \
+    volume fetch "$path" /plain/decrypted.backup --identity - >/dev/null
+}
+
 restore() {
   local path reading
+  receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$scratch/fetched")")
   if [[ -f $file ]]; then
     file=$(realpath "$file")
-    path=/files/${file##*/}
-    sender=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$file"),readonly")
+    send_from_here "$file"
+  elif [[ $file == s3://* ]]; then
+    [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || refuse "the stack has no bucket: give deploy/up.sh --backup-url and --s3 first"
+    managers_job "${receiver[@]}" "$tool" volume fetch "$file" /files/fetched >/dev/null
+    send_from_here "$scratch/fetched"
   else
     [[ $file == *:/backups/* ]] || refuse "$file is neither a file here, nor a HOST:FILE of \`deploy/data.sh list\`"
     path=${file#*:}
     holder=$(host_named "${file%%:*}")
     sender=("$holder" --user 0)
+    if [[ -n $identity ]]; then
+      job "${sender[@]}" --mount "$(backups_mount)" "$tool" backups "$path" >/dev/null
+      carry "$path" /files/fetched
+      send_from_here "$scratch/fetched"
+    fi
+  fi
+  if [[ -n $identity ]]; then
+    (decrypt)
+    send_from_here "$scratch/decrypted.backup"
   fi
   reading=(job "${sender[@]}" --mount "$(backups_mount)" "$tool")
   "${reading[@]}" volume check "$path"
@@ -214,12 +245,15 @@ recover() {
   file=$(host_name "$holder"):$copy
   sender=("$holder")
   replace_cluster "$copy"
+  # This copy could not be encrypted, because no host could have opened it.
+  [[ -z ${TELEGRAPH_BACKUP_RECIPIENTS:-} ]] || job "$holder" --mount "$(backups_mount)" "$tool" volume discard "$copy"
 }
 
-words=() from='' is_confirmed='' accepts_loss='' replicas=''
+words=() from='' identity='' is_confirmed='' accepts_loss='' replicas=''
 while (($#)); do
   case $1 in
     --from) from=${2:?--from needs a host, a manager or a cluster}; shift ;;
+    --identity) identity=${2:?--identity needs the file with your age key}; shift ;;
     --yes) is_confirmed=yes ;;
     --accept-loss) accepts_loss=yes ;;
     -h | --help) usage; exit ;;
@@ -230,6 +264,7 @@ while (($#)); do
 done
 [[ ${words[0]:-}/${#words[@]} =~ ^((backup|restore)/2|(list|recover)/1)$ ]] || { usage >&2; exit 2; }
 file=${words[1]:-}
+[[ ${identity:--} == - || -r $identity ]] || refuse "cannot read $identity" || exit 2
 
 check_swarm
 has_stack || refuse "this Swarm has no stack '$stack': create it with deploy/up.sh first"
@@ -251,6 +286,11 @@ slots=$({
 case ${words[0]} in
   backup) back_up ;;
   list) list ;;
-  restore) restore ;;
+  restore)
+    scratch=$(mktemp -d)
+    trap 'rm -r "$scratch"' EXIT
+    # It has a trap of its own.
+    (restore)
+    ;;
   recover) recover ;;
 esac

@@ -13,6 +13,7 @@ essence+=' {{with .Resources}}{{json .Limits}}{{end}}'
 deploy() (
   # A question that Swarm has not answered must not look as if nothing ran.
   set -o pipefail
+  local pause='' only='' is_leaderless=''
   recall_settings || exit
   if [[ -n ${2:-} ]]; then new=$(docker image inspect --format '{{.Id}}' "$2"); else new=$(current_image); fi || exit
   [[ -n ${is_checked:-} ]] || check_rollout "$1" "$new" || exit
@@ -32,16 +33,42 @@ deploy() (
   fi
   for service in $(in_order "$1"); do
     undo_failed_update "$service"
+    running=$(running_voters) is_leaderless=''
     wait_for_spare "$service" || exit
     only_service "$1" "$service" >"$created/service.yml"
+    ! needs_steps "$service" || update_in_steps "$1" "$service" || exit
     apply "$1" "$created/service.yml" && wait_for_update "$service" || exit
   done
 )
 
+# Whether there is a quorum, which would not survive the loss of a service with several managers.
+needs_steps() {
+  local own count
+  [[ $1 == manager* ]] && own=$(grep "^$1-[0-9]" <<<"$running") || return
+  count=$(wc -l <<<"$own")
+  ((count > 1 && 2 * count >= $(wc -l <<<"$running"))) && [[ -z $is_leaderless ]]
+}
+
+# Replaces one manager at a time, the next only when the last has joined: `update_in_steps FILE SERVICE`.
+# Swarm cannot ask the quorum. So it is told to pause for decades after a task, and each change of that
+# pause makes it take one more. If this script ends, the update stands still.
+update_in_steps() {
+  local before new
+  while before=$(running_in "$2") || return; do
+    pause=$(date +%s)s apply "$1" "$created/service.yml" && wait_for_update "$2" "$before" || return
+    ! has_settled "$2" || return 0
+    new=$(running_in "$2" | grep -vxF "$before") &&
+      wait_until "${new%% *} to join" in_parallel "$new" has_leader ||
+      refuse "a new task of $2 does not join, and the rollout has stopped there. Correct the cause or name the" \
+        "earlier TELEGRAPH_TAG, and repeat the command" || return
+    wait_for_spare "$2" || return
+  done
+}
+
 # Fails if a rollout must not begin: `check_rollout FILE IMAGE`.
 check_rollout() {
   local service
-  check_no_restore || return
+  check_no_restore && check_backups "$2" || return
   [[ -z ${is_forced:-} ]] || return 0
   check_authority && check_certificates || return
   for service in $(services | awk '/^manager-[abc] [1-9]/ { print $1 }'); do
@@ -147,11 +174,13 @@ only_service() {
 }
 
 # Prints an addition to a stack file that gives lines to all its services: `for_each_service FILE LINE...`.
+# `only` chooses them by the beginning of their names.
 for_each_service() {
   local service
   grep '^version:' "$1" || true
   echo "services:"
   for service in $(services_in "$1"); do
+    [[ $service == "${only:-}"* ]] || { echo "  $service: {}"; continue; }
     echo "  $service:"
     printf '    %s\n' "${@:2}"
   done
@@ -164,12 +193,20 @@ apply() (
     naming_relay "$file" >"$additions/naming-relay.yml"
     parts+=(--compose-file "$additions/naming-relay.yml")
   fi
+  if [[ -n ${TELEGRAPH_BACKUP_URL:-} ]]; then
+    naming_bucket "$file" >"$additions/naming-bucket.yml"
+    parts+=(--compose-file "$additions/naming-bucket.yml")
+  fi
   # In the stack file, even an empty variable would restart the managers of an existing stack.
-  for name in TELEGRAPH_{CLIENT_ADDRESSES,WAIT_FOR_RESTORE,REGISTRATION}; do
+  for name in TELEGRAPH_{CLIENT_ADDRESSES,WAIT_FOR_RESTORE,REGISTRATION,BACKUP_RECIPIENTS}; do
     [[ -n ${!name:-} ]] || continue
     for_each_service "$file" "environment: {$name: '${!name}'}" >"$additions/$name.yml"
     parts+=(--compose-file "$additions/$name.yml")
   done
+  if [[ -n ${pause:-} ]]; then
+    for_each_service "$file" "deploy: {update_config: {delay: $pause}}" >"$additions/pause.yml"
+    parts+=(--compose-file "$additions/pause.yml")
+  fi
   # Docker would keep an image that `docker service update` has set, if the label names the wanted one.
   is_stale='{{ne (index .Spec.Labels "com.docker.stack.image") .Spec.TaskTemplate.ContainerSpec.Image}}'
   for service in $(services_in "$file"); do
@@ -183,11 +220,9 @@ apply() (
   quietly docker stack deploy --resolve-image never --compose-file "$main" "${parts[@]}" "$stack"
 )
 
-# Prints the essence of each running task of a service.
-running_essences() {
-  running_in "$1" | awk '{ print $4 }' |
-    xargs --no-run-if-empty docker inspect --type task --format "{{with .Spec}}$essence{{end}}"
-}
+# Prints the essence of each task that `running_in` has printed.
+essences() { awk '{ print $4 }' | xargs --no-run-if-empty docker inspect --type task --format "{{with .Spec}}$essence{{end}}"; }
+running_essences() { running_in "$1" | essences; }
 
 # Whether all tasks of a service run as it is defined, and none is being replaced.
 has_settled() {
@@ -198,17 +233,28 @@ has_settled() {
   ((count == 0)) || [[ $state == *completed && $(running_essences "$1" | grep -cF "$wanted") == "$count" ]]
 }
 
+# Whether all tasks of a service run, and one of them is new: `has_stepped SERVICE EARLIER_TASKS`.
+has_stepped() {
+  local tasks
+  tasks=$(running_in "$1") && grep --quiet -vxF "$2" <<<"$tasks" &&
+    [[ $(grep -c . <<<"$tasks") == "$(service_field "$1" '{{.Spec.Mode.Replicated.Replicas}}')" ]]
+}
+
 is_settled() {
   local service
   for service in $(services | cut -d ' ' -f 1); do has_settled "$service" || return; done
 }
 
-# Takes back an update whose first task has not started. That stops no running task, whereas another
-# update might. An attempt therefore costs one task, however often it is repeated.
+# Takes back an update whose first task has not started or joined. That stops no working task, whereas
+# another update might. An attempt therefore costs one task, however often it is repeated.
 undo_failed_update() {
-  local before
+  local before tasks task
   before=$(service_field "$1" "{{with .PreviousSpec}}{{with .TaskTemplate}}$essence{{end}}{{end}}" 2>/dev/null) || return 0
-  [[ -n $before && $before != "$(template_of "$1" "$essence")" && $(running_essences "$1" | sort -u) == "$before" ]] || return 0
+  [[ -n $before && $before != "$(template_of "$1" "$essence")" && $(running_essences "$1") == *"$before"* ]] || return 0
+  tasks=$(running_in "$1") || return 0
+  while read -r task; do
+    [[ $(essences <<<"$task") == "$before" ]] || { [[ $1 == manager* ]] && lacks_leader "$task"; } || return 0
+  done <<<"$tasks"
   echo "taking back the unfinished update of $1" >&2
   # If the old version no longer starts, the next one may.
   { quietly docker service rollback --detach "${stack}_$1" && wait_for_update "$1"; } || true
@@ -224,7 +270,7 @@ wait_for_spare() {
     [[ -n $had_leader ]] || in_parallel "$running" lacks_leader || had_leader=yes
     if ((SECONDS - began >= ${TELEGRAPH_PATIENCE:-120})); then
       # Managers that had no leader in all this time are part of no quorum, and the change may be the remedy.
-      [[ -n $had_leader ]] || return 0
+      [[ -n $had_leader ]] || { is_leaderless=yes; return 0; }
       explain >&2
       refuse "$1 was left alone, because the quorum cannot spare a voter (${said#no: })." \
         "Bring the others back, or accept an outage with up.sh --force" || return
@@ -246,12 +292,14 @@ can_restart() {
 }
 
 # Waits until a service has settled, and fails as soon as it will not. Only time without progress counts.
+# Given its earlier tasks too, it waits only for one step.
 wait_for_update() {
   local earlier tasks last='' began=$SECONDS
   earlier=$(docker service ps --format '{{.ID}}' "${stack}_$1")
   # The first pause lets Swarm begin.
   while sleep 1; do
     ! has_settled "$1" || return 0
+    [[ -z ${2:-} ]] || ! has_stepped "$@" || return 0
     tasks=$(docker service ps --format '{{.ID}} {{.CurrentState}}' "${stack}_$1" | cut -d ' ' -f 1,2) || true
     # A manager may take long to load its accounts. The health check limits that.
     [[ $tasks == "$last" && $tasks != *Starting* ]] || began=$SECONDS

@@ -154,13 +154,78 @@ drill_compose_relay() {
   echo "a second file adds a relay that accepts the managers' passes"
 }
 
-# What a second host or a change by hand could undo. It has a small stack of its own.
-drill_guards() {
-  export TELEGRAPH_STACK=$stack-guards TELEGRAPH_SUBNET=10.93.0.0/24 TELEGRAPH_PUBLIC_PORT=18444
-  export TELEGRAPH_CREATED=$created/guards TELEGRAPH_CERTS=$created/guards/certs
+# One service has all voters, and gets a version that starts, but hears no other manager.
+drill_deaf_version() {
+  up
+  local before working other=telegraph-manager:deaf
+  working=$(image_of manager)
+  trap 'docker image rm --force telegraph-manager:deaf >/dev/null 2>&1 || true' EXIT
+  printf 'FROM %s\nENV TELEGRAPH_RAFT_LISTEN=127.0.0.1:7000\n' "$image" | quietly docker build --tag "$other" -
+  for _ in 1 2; do
+    TELEGRAPH_PATIENCE=30 says "does not join" deploy "$single" "$other"
+    wait_until "four of five to go on" serves_with 4
+  done
+  before=$(running_in manager | grep -F "$working")
+  deploy "$single" "$working"
+  wait_until "five voters" has_voters 5
+  [[ $(running_in manager | grep -cxF "$before") == 4 ]]
+  [[ $(service_field manager '{{.Spec.UpdateConfig.Delay}}') == 5s ]]
+  echo "a version that starts but does not join was tried twice by one manager, and rolled back"
+}
+
+# Gives the rest of a drill a stack of its own, with this name.
+own_stack() {
+  export TELEGRAPH_STACK=$stack-$1 TELEGRAPH_SUBNET=10.93.0.0/24 TELEGRAPH_PUBLIC_PORT=18444
+  export TELEGRAPH_CREATED=$created/$1 TELEGRAPH_CERTS=$created/$1/certs
   # shellcheck source=/dev/null
   source "$deploy/common.sh"
-  trap 'quietly take_down' EXIT
+  trap 'stop_minio; quietly take_down' EXIT
+}
+
+# Prints the newest entry of `data.sh list` that matches.
+listed() { { "$deploy/data.sh" list || true; } | awk '{ print $NF }' | grep "$1" | tail -n 1; }
+
+drill_bucket() {
+  own_stack bucket
+  local before options object key=$created/minio/identity
+  "$deploy/up.sh" --no-people --managers 1
+  bring_online alice
+  remove container "$people" --all
+  start_minio "$created/minio" https "$(gateway_of docker_gwbridge)"
+  options=(--no-people --backup-url "$bucket" --s3 "$created/minio/s3.env" --backup-recipients "$recipient")
+  says "nothing was changed" "$deploy/up.sh" --no-people --backup-recipients age1wrong
+  "$deploy/up.sh" "${options[@]}"
+  before=$(containers)
+  "$deploy/up.sh" --no-people
+  [[ $(containers) == "$before" && $(settings; variables_of manager) != *"$bucket_key"* ]]
+  [[ $(variables_of public) == *"$recipient"* && $(template_of public '{{json .}}') != *-s3-* ]]
+  wait_until "an upload" listed '^s3://.*age$'
+
+  "$deploy/data.sh" backup "$created/saved"
+  says --identity "$deploy/data.sh" restore --yes "$created/saved"
+  # A restore asks only when it has opened the backup.
+  says "Confirm with --yes" "$deploy/data.sh" restore "$created/saved" --identity - <"$key"
+  manager backup /backups/now.backup.age
+  says "Confirm with --yes" "$deploy/data.sh" restore "$(listed ':/backups/.*age$')" --identity "$key" </dev/null
+
+  wait_until "the stack to go" remove_stack
+  remove volume "$of_stack"
+  says "wait for a restore" "$deploy/up.sh" "${options[@]}"
+  object=$(listed ^s3://)
+  "$deploy/data.sh" restore --yes "$object" --identity "$key"
+  manager account show alice
+
+  scale 0
+  wait_until "the manager to end" is_empty container "$of_stack"
+  "$deploy/data.sh" recover --accept-loss
+  manager account show alice
+  [[ $(backups) != *intact* ]]
+  echo "the stack and all volumes were lost, and an encrypted backup in MinIO brought the accounts back"
+}
+
+# What a second host or a change by hand could undo.
+drill_guards() {
+  own_stack guards
   "$deploy/up.sh" --no-people --managers 1 --registration open
   TELEGRAPH_CERTS=$created/foreign certs init
   TELEGRAPH_CERTS=$created/foreign says "has another CA" "$deploy/up.sh" --no-people

@@ -4,10 +4,11 @@
 #
 #   deploy/test-swarm.sh [--all | --hosts] [--json] [--within SECONDS] [--programs DIR] [DRILL…]
 #
-# Without --all, only those that together take a few minutes. --hosts cuts the network between
+# Without --all, only those that together take a quarter of an hour. --hosts cuts the network between
 # three hosts, which it creates on this machine as root. --programs tests programs that exist already,
 # instead of the images that `build-image.sh` has built. After --within, no further drill begins.
 # With TELEGRAPH_OTHER_IMAGE set to the image of another version, rolling_update mixes the two.
+# The drill `bucket` needs minio, age-keygen, openssl and curl.
 set -euo pipefail
 if ! docker info >/dev/null 2>&1; then
   echo "no Docker engine runs here, so nothing was tested" >&2
@@ -24,10 +25,11 @@ source "$(dirname "$0")/common.sh"
 source "$deploy/drills.sh"
 source "$deploy/stack-drills.sh"
 source "$deploy/hosts.sh"
+source "$deploy/minio.sh"
 
 kind=drill chosen=() is_json=''
 quick='forms rolling_update restart wiped_volume killed_leader no_names moved_client'
-quick+=' former_volume long_start busy_host scheduled_backup'
+quick+=' former_volume long_start busy_host scheduled_backup deaf_version guards bucket'
 while (($#)); do
   case $1 in
     --all) chosen=($(compgen -A function drill_ | sed 's/^drill_//')) ;;
@@ -35,7 +37,7 @@ while (($#)); do
     --json) is_json=yes ;;
     --within) within=$2; shift ;;
     --programs) programs=$2; shift ;;
-    -*) sed -n '2,10s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+    -*) sed -n '2,11s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
     *) chosen+=("$1") ;;
   esac
   shift

@@ -3,6 +3,7 @@
 #
 #   deploy/up.sh [--stack FILE] [--managers NUMBER] [--no-people] [--registration open|invite|closed]
 #                [--publish PORT] [--address HOST[:PORT],...|off] [--relay HOST[:PORT],...|off] [--force]
+#                [--backup-url s3://BUCKET/PREFIX|off] [--s3 FILE] [--backup-recipients AGE_KEY,...|off]
 #
 # Creates what is missing: a Swarm, the images, a certificate authority. If there are several hosts,
 # first join them, give them zones (docs/operating/swarm.md), and choose a stack file for them.
@@ -14,20 +15,26 @@
 # --relay         runs a relay for people behind routers on this host, which they know as HOST (port
 #                 7443). With the names of several hosts, every host runs one.
 # --address       is where people reach the published port, for their links; by default at the relays.
+# --backup-url    uploads the scheduled backups, with the AWS variables in the file of --s3.
+# --backup-recipients  encrypts all backups to these public keys (docs/operating/backups.md).
 # --force         changes all zones at once and without checks, although that may cost the quorum.
 #
 # Later calls, on any manager of the Swarm, keep all but --no-people and --force.
+# shellcheck disable=SC2031 # What `deploy` changes stays in its own shell.
 set -euo pipefail
 # shellcheck source=deploy/common.sh
 source "$(dirname "$0")/common.sh"
 
-stack_file='' is_forced='' has_people=yes port='' addresses='' wanted_managers=''
+stack_file='' is_forced='' has_people=yes port='' addresses='' wanted_managers='' s3_file='' is_new=''
 while (($#)); do
   case $1 in
     --stack) stack_file=$2; shift ;;
     --no-people) has_people='' ;;
     --force) is_forced=yes ;;
     --registration) export TELEGRAPH_REGISTRATION=${2:?--registration needs open, invite or closed}; shift ;;
+    --backup-url) export TELEGRAPH_BACKUP_URL=${2:?--backup-url needs s3://BUCKET/PREFIX or off}; shift ;;
+    --backup-recipients) export TELEGRAPH_BACKUP_RECIPIENTS=${2:?--backup-recipients needs age keys or off}; shift ;;
+    --s3) s3_file=${2:?--s3 needs a file}; shift ;;
     --managers)
       [[ ${2:-} =~ ^([1-9]|1[0-5])$ ]] || { echo "--managers needs a number from 1 to 15, such as 3" >&2; exit 2; }
       wanted_managers=$2
@@ -50,13 +57,14 @@ while (($#)); do
         refuse "--relay needs the same port for all hosts" || exit 2
       shift
       ;;
-    *) sed -n '2,/^[^#]/s/^# \?//p' "$0" >&2; exit 2 ;;
+    *) sed -n '/^# shellcheck/q; 2,$s/^# \?//p' "$0" >&2; exit 2 ;;
   esac
   shift
 done
 
 former_port=$(settings | sed -n 's/^TELEGRAPH_PUBLIC_PORT=//p') || check_swarm
 recall_settings
+for name in TELEGRAPH_BACKUP_{URL,RECIPIENTS}; do [[ ${!name:-} != off ]] || export "$name="; done
 [[ ${TELEGRAPH_REGISTRATION:-open} =~ ^(open|invite|closed)$ ]] ||
   refuse "--registration needs open, invite or closed" || exit 2
 : "${stack_file:=$(last_stack_file)}"
@@ -75,6 +83,10 @@ elif [[ -n $port && -n $former_port && -n ${TELEGRAPH_CLIENT_ADDRESSES:-} ]]; th
 fi
 
 prepare
+if [[ -n $s3_file ]]; then
+  TELEGRAPH_S3=$(import_s3 "$s3_file") || exit 2
+  export TELEGRAPH_S3
+fi
 if [[ -n $wanted_managers ]]; then
   check_growth "$stack_file" "$wanted_managers" || exit 2
   voters=$(manager status 2>/dev/null | awk '$1 == "voters" { print $2 + 0 }') || true
@@ -95,10 +107,15 @@ if (($(active_hosts | wc -l) > 2 && $(docker node ls --quiet --filter role=manag
   echo "warning: the loss of one host can stop the Swarm. Make three hosts its managers: docker node promote HOST" >&2
 fi
 deploy_relay
-has_stack || rm -f "$TELEGRAPH_CERTS/clients-ca.pem"
+has_stack || { is_new=yes; rm -f "$TELEGRAPH_CERTS/clients-ca.pem"; }
 step "the managers"
 deploy "$stack_file"
 wait_until "all managers to run this version" is_settled
+if [[ -n $is_new ]]; then
+  wait_until "a cluster" has_formed_or_waits
+  ! waits_for_restore ||
+    refuse "the managers have backups but no data, and wait for a restore: run deploy/data.sh list, and then restore"
+fi
 wait_until "a leader, and all voters to answer" has_voters "${wanted_managers:-*}"
 offer_roster
 [[ -z $port ]] || publish
