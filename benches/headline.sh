@@ -1,25 +1,37 @@
 #!/usr/bin/env bash
-# Measures every figure of docs/embedding/performance.md, and writes that page and benches/results.
+# Measures every figure of docs/embedding/performance.md, and writes that page, the READMEs' tables
+# and benches/results. With --short first, it only compares with etcd, in fewer and shorter rounds.
 # Arguments go to `compare`. PROFILE names cargo's profile (dist); PROGRAMS names a directory with
 # that build instead, in which a part is skipped if its program is missing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 profile=${PROFILE:-dist} page=docs/embedding/performance.md target=${CARGO_TARGET_DIR:-target}
 programs=${PROGRAMS:-$target/$profile} command="PROFILE=$profile benches/headline.sh${*:+ $*}"
-run=$programs/headline
+run=$programs/headline short=
+if [[ ${1:-} == --short ]]; then short=yes && shift; fi
+# Paths on this machine mean nothing to a reader.
+command=$(sed -E 's/ --(baseline|etcd|data)[ =][^ ]+//g' <<<"$command")
 
 for part in command compare peers suite scale typed keys; do
   [[ $(sed -n "/^<!-- $part -->/,/^<!-- end -->/p" "$page") == *'<!-- end -->' ]] ||
     { echo "$page lacks the lines around its part '$part'" >&2; exit 1; }
 done
 [[ $* == *--etcd* ]] || set -- "$@" --etcd "$(benches/get-etcd.sh || echo etcd)"
+if [[ $short ]]; then
+  for option in --rounds=2 --seconds=1.5 --rates=250,1000 --kills=4 --kill-rounds=2 --restarts=2 \
+    --entries=50000 --table-writes=400000; do
+    [[ $* == *"${option%=*}"* ]] || set -- "$@" "$option"
+  done
+fi
 [[ $* == *--entries* ]] || set -- "$@" --entries 200000
 [[ $* == *--only* ]] || set -- "$@" --only=separate,slow-sync,request,write,tls,tables,gateway,bulk,read,query \
-  --only=idle,failover,freeze,pause,restart
+  --only=fixed-rate,idle,failover,freeze,pause,restart
 
 # Criterion's benches always unwind. If the programs do too, all libraries are compiled only once.
 cargo=(cargo --config "profile.$profile.panic='unwind'")
-if [[ ! -v PROGRAMS ]]; then
+if [[ ! -v PROGRAMS && $short ]]; then
+  cargo build --locked --profile "$profile" --example kv_service --bin={compare,plot}
+elif [[ ! -v PROGRAMS ]]; then
   command -v protoc >/dev/null || { echo "the other libraries need protoc: install protobuf-compiler" >&2; exit 1; }
   "${cargo[@]}" build --locked --profile "$profile" --example kv_service --bin={compare,keys,plot,scale} \
     --bench={apply,deliver,replication}
@@ -29,7 +41,7 @@ if [[ ! -v PROGRAMS ]]; then
     --manifest-path benches/peers/Cargo.toml
 fi
 
-# The page is replaced only after a whole run, so that it never mixes the figures of two.
+# The page is replaced only after a whole run, so that a failure leaves it as it was.
 mkdir -p "$run"
 cp "$page" "$run/page.md"
 
@@ -43,21 +55,34 @@ optional() {
   if [[ -x $programs/$1 ]]; then "$programs/$1" "${@:2}"; else echo "This was not measured."; fi
 }
 
-# Runs the cases of a bench that match a filter, and prints the lines of its summary that match a pattern.
+# Runs the cases of a bench that match a filter, and prints the matching lines of its summary as rows.
 bench() {
-  [[ ! -v PROGRAMS ]] || { echo "$1 was not measured."; return; }
+  [[ ! -v PROGRAMS ]] || { echo "| $1 | not measured |"; return; }
   "${cargo[@]}" bench --locked --profile "$profile" --bench "$1" -- --noplot "$2" >&2
-  printf '\n%s\n' "$1"
-  sed -E '1d; s/^target: (.*[0-9]), wanted.*/\1/' "$target/criterion/summary/$1" | grep -E "$3"
+  sed -E '1d; s/^target: (.*[0-9]), wanted.*/\1/' "$target/criterion/summary/$1" | grep -E "$3" |
+    awk -F '  +' -v bench="$1" '{ print "| `" bench "`", $1, $2, $3, $4, $5 " |" }' OFS=' | '
 }
+
+# Compares with etcd, and writes the tables into the given page and the READMEs.
+against_etcd() {
+  "$programs/compare" --kv-service "$programs/examples/kv_service" --json "$run/compare.json" "${@:2}" |
+    tee "$run/compare.txt"
+  "$programs/plot" "$run/compare.json" benches/results --page "$1" --command "$command" \
+    --readme README.md --readme README.es.md
+  cp "$run/compare.txt" benches/results
+}
+
+if [[ $short ]]; then
+  against_etcd "$page" "$@"
+  exit
+fi
 
 printf '%s\n' '```sh' "$command" '```' | insert command
 {
-  printf '%s\n%58s %11s %10s %12s %6s\n' '```text' '' 'a second' p50 limit 'of it'
+  printf '%s\n' '| bench | case | per second | p50 | limit | share of it |' '|---|---|--:|--:|--:|--:|'
   bench replication 'KiB|on three members/from each of (64|1,024)' 'on three members|KiB( |, MB)|^1 user:'
   bench apply '(registrations|changes) to accounts on disk/64' 'batches of 64'
   bench deliver '' '^a message'
-  echo '```'
 } | insert suite
 optional keys --downloaded 10000,1000000 --managers 1 | insert keys
 "$programs/scale" --typed 100 | insert typed
@@ -66,9 +91,7 @@ optional telegraph-peers --seconds 3 >"$run/peers.txt" || grep FAILED "$run/peer
 sed -E '/^Syncs /,${/^FAILED/!d}; s/\|[^|]*\|$/|/' "$run/peers.txt" | insert peers
 "$programs/scale" --only-recovery --svg "$run/scale.svg" >"$run/scale.txt"
 grep -vE '^\| (.* for that|from the disk),' "$run/scale.txt" | insert scale
-"$programs/compare" --kv-service "$programs/examples/kv_service" --json "$run/compare.json" "$@" |
-  tee "$run/compare.txt"
-"$programs/plot" "$run/compare.json" "$run" --page "$run/page.md"
+against_etcd "$run/page.md" "$@"
 
-cp "$run"/{compare.txt,latency.svg,peers.txt,scale.svg,scale.txt,throughput.svg} benches/results
+cp "$run"/{peers.txt,scale.svg,scale.txt} benches/results
 cp "$run/page.md" "$page"

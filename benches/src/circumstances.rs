@@ -33,6 +33,12 @@ pub struct Circumstances {
     pub keys: u64,
     /// Number of entries written before a restart.
     pub entries: u64,
+    /// Number of keys in the part `tables`.
+    #[serde(default)]
+    pub table_keys: u64,
+    /// Number of writes in each of its turns.
+    #[serde(default)]
+    pub table_writes: u64,
     /// Duration of each measurement under load, in seconds.
     pub window_s: f64,
     /// Seed of the random keys and values.

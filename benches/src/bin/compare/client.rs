@@ -21,6 +21,10 @@ const BULK: u64 = 128;
 pub(crate) enum Mix {
     /// Single writes through one client.
     Writes,
+    /// The same, of which a few keys get most.
+    Zipfian,
+    /// Commands that append a row to a table and remove its first one.
+    Queue,
     /// Single writes, for which each caller has its own client and connection.
     Separate,
     /// Single writes, each with its own HTTP/2 request.
@@ -83,6 +87,8 @@ impl Client {
                 timeout(TIMEOUT, it.put(&draw.key(), &draw.value(), true)).await??;
             }
             (Client::KvService(it), Mix::Batch) => it.put_batch(draw.pairs(BULK)).await?,
+            (Client::Host(it), Mix::Queue) => it.enqueue(&draw.value()).await?,
+            (_, Mix::Zipfian) => self.put(turn, draw.zipfian_key(), draw.value()).await?,
             (_, Mix::Bulk | Mix::Batch) => self.put_all(turn, draw.pairs(BULK)).await?,
             _ if reads => self.get(turn, draw.key()).await?,
             _ => self.put(turn, draw.key(), draw.value()).await?,
@@ -126,6 +132,7 @@ impl Client {
             match self {
                 Client::Etcd(client) => client.get(turn, key).await,
                 Client::KvService(client) => client.get(turn, &key).await,
+                Client::Host(client) => client.get(key).await,
                 _ => bail!("this client only writes"),
             }
         };

@@ -2,32 +2,42 @@
 
 use std::collections::HashSet;
 use std::ffi::OsString;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use rustix::fs::{Advice, fadvise};
-use serde::Serialize;
-use telegraph_benches::{Link, Process, signal};
+use telegraph_benches::{Link, Process, Usage, signal};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::client::Client;
 use crate::credentials::Credentials;
 use crate::etcd;
+use crate::figures::Row;
 use crate::keys::Keys;
+use crate::load::{self, Load, Measured};
 use crate::options::Plan;
-use crate::system::{Layout, Program, Status};
+use crate::report::progress;
+use crate::system::{Layout, Lead, Program, Status};
 use crate::ways::{MEMBERS, Ways};
 
 /// Maximum time until all members are up and have applied the same entries.
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Timeout of a status request to a member.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
-/// Pause between two status requests.
+/// Shortest pause between two status requests.
 const PAUSE: Duration = Duration::from_millis(20);
+
+/// Silence after which a hosted member is replaced by a new node of its name.
+const REPLACE_AFTER: Duration = Duration::from_secs(5);
+
+/// The members count as quiet if together they use less than this share of a processor.
+const QUIET_SHARE: f64 = 0.15;
+const QUIET_FOR: Duration = Duration::from_millis(200);
+const QUIET_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs a program whose syncs take 2 ms longer. No other system call is stopped, and the program
 /// keeps the process id of the command. strace stops all calls of a new thread until its first
@@ -50,19 +60,13 @@ pub(crate) struct Setup {
     pub(crate) keys: Keys,
 }
 
-/// Leader and term. Every election ends with a new term, even if the same member wins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Lead {
-    pub(crate) term: u64,
-    /// Id of the leader.
-    pub(crate) leader: u64,
-}
-
 /// A cluster. Dropping it kills its processes and removes their data.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     members: Vec<Process>,
     ways: Ways,
+    /// Time that the members get beyond the usual to become ready.
+    pub(crate) patience: Duration,
     _links: Vec<Link>,
     /// Removes the data when dropped, after the members.
     directory: TempDir,
@@ -86,7 +90,8 @@ impl Cluster {
         let path = match program {
             Program::Etcd => &setup.etcd,
             Program::KvService => &setup.kv_service,
-            Program::HostInMemory | Program::HostOnTables => &std::env::current_exe()?,
+            Program::Baseline => setup.plan.tables.baseline.as_ref().context("no --baseline")?,
+            _ => &std::env::current_exe()?,
         };
         let member = |index: usize| {
             let data = directory.path().join(index.to_string());
@@ -97,7 +102,7 @@ impl Cluster {
             Process::unattended(&words[0], &words[1..], log)
         };
         let members = (0..MEMBERS).map(member).collect();
-        let mut cluster = Cluster { members, ways, _links, directory };
+        let mut cluster = Cluster { members, ways, patience: Duration::ZERO, _links, directory };
         cluster.start_all()?;
         cluster.ready().await?;
         Ok(cluster)
@@ -125,6 +130,52 @@ impl Cluster {
     /// Kills a member, as `kill -9` does.
     pub(crate) fn kill_member(&mut self, index: usize) {
         self.members[index].kill();
+    }
+
+    /// Kills a follower and deletes its data. Returns the index at which a new member can start.
+    pub(crate) async fn discard_follower(&mut self, setup: &Setup) -> anyhow::Result<usize> {
+        let leader = self.ready().await?;
+        let index = (leader + 1) % MEMBERS;
+        let id = self.ways.status(index).await?.id;
+        let data = self.directory.path().join(index.to_string());
+        self.kill_member(index);
+        fs::remove_dir_all(&data)?;
+        if self.ways.program == Program::Etcd {
+            self.ways.replace(leader, index, id).await?;
+            let mut arguments = self.ways.arguments(index, &data);
+            arguments.push("--initial-cluster-state=existing".into());
+            self.members[index] =
+                Process::unattended(&setup.etcd, arguments, data.with_extension("log"));
+        } else {
+            sleep(REPLACE_AFTER).await;
+        }
+        Ok(index)
+    }
+
+    /// Measures one turn under a load.
+    pub(crate) async fn turn(
+        &mut self,
+        keys: &Keys,
+        workload: &'static str,
+        load: Load,
+        round: u32,
+    ) -> anyhow::Result<Row> {
+        let lead_before = Some(self.lead().await?);
+        let measured = self.run(keys, load).await?;
+        let lead_after = Some(self.lead().await?);
+        progress(&format!(
+            "round {round}, {:14} {workload} x {}: {:.0}/s, p99 {:.0} us",
+            self.ways.program, load.clients, measured.ops_per_s, measured.p99_us
+        ));
+        let row = Row::new(self.ways.program, workload, load.clients, round).with(measured);
+        Ok(Row { tls: self.ways.layout.tls, lead_before, lead_after, ..row })
+    }
+
+    pub(crate) async fn run(&mut self, keys: &Keys, load: Load) -> anyhow::Result<Measured> {
+        self.warm_page_cache()?;
+        let leader = self.ready().await?;
+        let clients = self.ways.clients(leader, load.mix, load.clients).await?;
+        load::run(&clients, keys, &load, &self.processes()).await
     }
 
     /// Returns the ids of the running processes.
@@ -168,17 +219,18 @@ impl Cluster {
     }
 
     async fn agreement(&mut self) -> anyhow::Result<(usize, Lead)> {
-        let deadline = Instant::now() + READY_TIMEOUT;
+        let began = Instant::now();
         loop {
             let found = self.look().await;
             if found.is_ok() {
                 return found;
             }
             self.members.iter_mut().try_for_each(Process::check)?;
-            if Instant::now() > deadline {
-                return found.context("the cluster is not ready in two minutes");
+            if began.elapsed() > READY_TIMEOUT + self.patience {
+                return found.context("the cluster is not ready in time");
             }
-            sleep(PAUSE).await;
+            // Each request costs a handshake, which would slow down a long recovery.
+            sleep(PAUSE.max(began.elapsed() / 50)).await;
         }
     }
 
@@ -192,6 +244,23 @@ impl Cluster {
             );
         }
         agreed(&said)
+    }
+}
+
+/// Waits until the snapshots and compactions of these processes have ended.
+pub(crate) async fn settle(processes: &[u32]) -> anyhow::Result<()> {
+    let deadline = Instant::now() + QUIET_TIMEOUT;
+    loop {
+        rustix::fs::sync();
+        let before = Usage::of(processes)?.cpu_s;
+        sleep(QUIET_FOR).await;
+        if Usage::of(processes)?.cpu_s - before < QUIET_SHARE * QUIET_FOR.as_secs_f64() {
+            return Ok(());
+        }
+        if Instant::now() > deadline {
+            progress("the members are still busy after a minute without load; going on");
+            return Ok(());
+        }
     }
 }
 

@@ -6,13 +6,14 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::credentials::Credentials;
-use crate::system::{Address, Layout, SNAPSHOT_ENTRIES, Status};
+use crate::system::{Address, Layout, Status};
 
 /// Code generated from `proto/etcd.proto`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, unused_qualifications, unreachable_pub)]
@@ -20,11 +21,16 @@ mod generated {
     tonic::include_proto!("etcdserverpb");
 }
 
+use generated::cluster_client::ClusterClient;
 use generated::kv_client::KvClient;
 use generated::maintenance_client::MaintenanceClient;
 use generated::{
-    CompactionRequest, PutRequest, RangeRequest, RequestOp, StatusRequest, TxnRequest,
+    CompactionRequest, MemberAddRequest, MemberRemoveRequest, PutRequest, RangeRequest, RequestOp,
+    StatusRequest, TxnRequest,
 };
+
+/// Number of entries after which etcd 3.5 takes a snapshot by default.
+const SNAPSHOT_ENTRIES: u32 = 100_000;
 
 /// Quota in bytes: room for a million entries with all their older versions.
 const QUOTA_BYTES: u64 = 16 << 30;
@@ -89,8 +95,10 @@ pub(crate) fn arguments(
     flag("initial-cluster", cluster.join(",").into());
     flag("initial-cluster-state", "new".into());
     flag("quota-backend-bytes", QUOTA_BYTES.to_string().into());
-    flag("auto-compaction-mode", "periodic".into());
-    flag("auto-compaction-retention", "5m".into());
+    if !layout.manual_compaction {
+        flag("auto-compaction-mode", "periodic".into());
+        flag("auto-compaction-retention", "5m".into());
+    }
     flag("snapshot-count", SNAPSHOT_ENTRIES.to_string().into());
     if layout.equal_timers {
         flag("heartbeat-interval", "50".into());
@@ -129,6 +137,25 @@ pub(crate) async fn compact(channel: Channel) -> anyhow::Result<()> {
         Err(error) if error.code() != tonic::Code::OutOfRange => Err(error.into()),
         _ => Ok(()),
     }
+}
+
+/// Removes the member `id`, and announces a new one.
+pub(crate) async fn replace(leader: Channel, id: u64, peer_url: String) -> anyhow::Result<()> {
+    let mut cluster = ClusterClient::new(leader);
+    once_healthy(async || cluster.member_remove(MemberRemoveRequest { id }).await).await?;
+    let request = MemberAddRequest { peer_urls: vec![peer_url] };
+    once_healthy(async || cluster.member_add(request.clone()).await).await
+}
+
+/// Repeats a change of members, which etcd refuses until they were connected for five seconds.
+async fn once_healthy<T>(mut change: impl AsyncFnMut() -> tonic::Result<T>) -> anyhow::Result<()> {
+    for _ in 0..40 {
+        if change().await.is_ok() {
+            return Ok(());
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    Ok(change().await.map(drop)?)
 }
 
 /// Creates a channel to a member that connects on first use.

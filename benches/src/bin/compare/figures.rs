@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use telegraph_benches::median;
 
-use crate::cluster::Lead;
 use crate::load::Measured;
-use crate::system::System;
+use crate::system::{Lead, System};
 
 /// One measurement of one system.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -15,10 +14,18 @@ pub(crate) struct Row {
     pub(crate) system: &'static str,
     pub(crate) workload: &'static str,
     pub(crate) tls: bool,
+    /// Number of callers, or of calls per second at a fixed rate.
     pub(crate) clients: u32,
     /// Number of the system's turn, from 1. A turn with leader kills has several rows.
     pub(crate) round: u32,
     pub(crate) ops_per_s: Option<f64>,
+    /// The rate that the callers saw, if `ops_per_s` also counts the work after their last call.
+    pub(crate) seen_ops_per_s: Option<f64>,
+    /// Longest write during that work.
+    pub(crate) stall_ms: Option<f64>,
+    pub(crate) busy_cores: Option<f64>,
+    /// Whether the machine was too busy for ratios of this load.
+    pub(crate) is_saturated: bool,
     pub(crate) p50_us: Option<f64>,
     pub(crate) p99_us: Option<f64>,
     pub(crate) p999_us: Option<f64>,
@@ -53,6 +60,8 @@ impl Row {
         let per_1000 = |seconds: f64| Some(seconds * 1e3 / measured.operations.max(1) as f64);
         Row {
             ops_per_s: Some(measured.ops_per_s),
+            busy_cores: measured.busy_cores,
+            is_saturated: measured.is_saturated,
             p50_us: Some(measured.p50_us),
             p99_us: Some(measured.p99_us),
             p999_us: Some(measured.p999_us),
@@ -75,11 +84,15 @@ struct Figure {
     of: fn(&Row) -> Option<f64>,
 }
 
-const FIGURES: [Figure; 11] = [
+const FIGURES: [Figure; 15] = [
     Figure { name: "operations/s", of: |row| row.ops_per_s },
+    Figure { name: "callers saw/s", of: |row| row.seen_ops_per_s },
     Figure { name: "p50, us", of: |row| row.p50_us },
     Figure { name: "p99, us", of: |row| row.p99_us },
     Figure { name: "p999, us", of: |row| row.p999_us },
+    Figure { name: "longest, us", of: |row| row.seen_ops_per_s.and(row.max_us) },
+    Figure { name: "stall, ms", of: |row| row.stall_ms },
+    Figure { name: "busy cores", of: |row| row.busy_cores },
     Figure { name: "CPU s/1,000", of: |row| row.cpu_s_per_1000_ops },
     Figure { name: "generator CPU", of: |row| row.generator_cpu_s_per_1000_ops },
     Figure { name: "memory, MiB", of: |row| row.memory_bytes.map(|bytes| bytes / MIB) },
@@ -179,8 +192,10 @@ fn summary(rows: &[Row], load: Shape, figure: &Figure) -> Option<Summary> {
         let [min, max] = [f64::min, f64::max].map(|pick| all.iter().copied().reduce(pick));
         Some(Median { system: system.name(), value: median(&all)?, min: min?, max: max? })
     });
+    let is_saturated = rows.iter().any(|row| row.shape() == load && row.is_saturated);
     let ratios = System::RATIOS
         .into_iter()
+        .filter(|_| !is_saturated)
         // A ratio of small counts would leave out the rounds in which the divisor is 0.
         .filter(|_| figure.name != "elections")
         .filter_map(|(of, by)| Ratio::of([of, by], [&rounds(of), &rounds(by)]));
@@ -237,6 +252,14 @@ mod tests {
 
     fn measured(ops_per_s: f64) -> Measured {
         Measured { operations: 1, ops_per_s, cpu_s: 0.5, ..Measured::default() }
+    }
+
+    #[test]
+    fn a_rate_that_saturates_either_side_has_figures_but_no_ratios() {
+        let mut rows = BOTH.map(|it| Row::new(it, "fixed rate", 1000, 1).with(measured(1000.0)));
+        assert_eq!(summaries(&rows)[0].ratios.len(), 1);
+        rows[1].is_saturated = true;
+        assert!(summaries(&rows).iter().all(|it| it.medians.len() == 2 && it.ratios.is_empty()));
     }
 
     #[test]

@@ -57,6 +57,11 @@ impl Client {
         Ok(serde_json::from_slice(&self.send(Request::get("/status"), String::new()).await?)?)
     }
 
+    /// Has a hosted member write a snapshot, and waits for it.
+    pub(crate) async fn snapshot(&self) -> anyhow::Result<()> {
+        self.send(Request::post("/snapshot"), String::new()).await.map(drop)
+    }
+
     async fn send(&self, request: request::Builder, body: String) -> anyhow::Result<Bytes> {
         let mut connection = self.connection.lock().await;
         connection.ready().await?;

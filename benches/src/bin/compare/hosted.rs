@@ -7,7 +7,8 @@ use std::process::ExitCode;
 use raft_core::query::Queries;
 use raft_core::{Context, StateMachine};
 use raft_core_host::axum::Router;
-use raft_core_host::axum::routing::get;
+use raft_core_host::axum::http::StatusCode;
+use raft_core_host::axum::routing::{get, post};
 use raft_core_host::{Host, HostBuilder, Service};
 use raft_core_redb::{MachineError, RedbMachine, RedbQueries, Table};
 use serde::{Deserialize, Serialize};
@@ -17,10 +18,18 @@ use telegraph_service::certs::SERVER_NAME;
 pub(crate) const IN_MEMORY: &str = "member-in-memory";
 pub(crate) const ON_TABLES: &str = "member-on-tables";
 
+/// Number of rows that wait in the queue.
+const QUEUE_ROWS: u64 = 1000;
+
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Command {
-    Put { key: String, value: String },
+    Put {
+        key: String,
+        value: String,
+    },
     PutAll(Vec<(String, String)>),
+    /// Appends a row to the queue, and removes the first one if the queue is full.
+    Enqueue(String),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -32,6 +41,13 @@ pub(crate) enum Reply {
 pub(crate) enum Query {
     /// Adds up the lengths of all values, which reads every row.
     TotalBytes,
+    Get(String),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Found {
+    TotalBytes(usize),
+    Value(Option<String>),
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -42,6 +58,7 @@ struct InMemory {
 #[derive(Serialize, Deserialize)]
 struct OnTables {
     pairs: Table<String, String>,
+    queue: Table<u64, String>,
 }
 
 impl StateMachine for InMemory {
@@ -52,6 +69,8 @@ impl StateMachine for InMemory {
         match command {
             Command::Put { key, value } => drop(self.pairs.insert(key, value)),
             Command::PutAll(pairs) => self.pairs.extend(pairs),
+            // The queue is measured only on tables.
+            Command::Enqueue(_) => {}
         }
         Reply::Stored
     }
@@ -59,10 +78,13 @@ impl StateMachine for InMemory {
 
 impl Queries for InMemory {
     type Query = Query;
-    type Found = usize;
+    type Found = Found;
 
-    fn query(&self, Query::TotalBytes: Query) -> usize {
-        self.pairs.values().map(String::len).sum()
+    fn query(&self, query: Query) -> Found {
+        match query {
+            Query::TotalBytes => Found::TotalBytes(self.pairs.values().map(String::len).sum()),
+            Query::Get(key) => Found::Value(self.pairs.get(&key).cloned()),
+        }
     }
 }
 
@@ -75,6 +97,14 @@ impl RedbMachine for OnTables {
         match command {
             Command::Put { key, value } => put((key, value))?,
             Command::PutAll(pairs) => pairs.into_iter().try_for_each(put)?,
+            Command::Enqueue(value) => {
+                let first = self.queue.first()?.map_or(0, |(number, _)| number);
+                let rows = self.queue.len()?;
+                self.queue.insert(&(first + rows), &value)?;
+                if rows >= QUEUE_ROWS {
+                    self.queue.remove(&first)?;
+                }
+            }
         }
         Ok(Reply::Stored)
     }
@@ -82,10 +112,16 @@ impl RedbMachine for OnTables {
 
 impl RedbQueries for OnTables {
     type Query = Query;
-    type Found = usize;
+    type Found = Found;
 
-    fn query(&self, Query::TotalBytes: Query) -> Result<usize, MachineError> {
-        self.pairs.iter().map(|row| Ok(row?.1.len())).sum()
+    fn query(&self, query: Query) -> Result<Found, MachineError> {
+        match query {
+            Query::TotalBytes => {
+                let lengths = self.pairs.iter().map(|row| Ok(row?.1.len()));
+                lengths.sum::<Result<_, _>>().map(Found::TotalBytes)
+            }
+            Query::Get(key) => self.pairs.get(&key).map(Found::Value),
+        }
     }
 }
 
@@ -101,6 +137,11 @@ pub(crate) fn run_if_asked() -> Option<ExitCode> {
 
 fn run<S: Service>(host: HostBuilder<S>) -> ExitCode {
     let with_status = host.public_routes(|node, _| {
+        let member = node.node().clone();
+        let snapshot = move || async move {
+            let taken = member.take_snapshot().await;
+            taken.map(drop).map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
+        };
         let status = move || {
             let it = node.node().status();
             let (id, applied) = (it.node_id, it.applied.index);
@@ -108,7 +149,7 @@ fn run<S: Service>(host: HostBuilder<S>) -> ExitCode {
                 json!({"id": id, "leader": it.leader, "term": it.term, "applied": applied});
             std::future::ready(status.to_string())
         };
-        Router::new().route("/status", get(status))
+        Router::new().route("/status", get(status)).route("/snapshot", post(snapshot))
     });
     with_status.run_with(std::env::args_os().skip(2))
 }

@@ -12,6 +12,11 @@ pub(crate) const KEY_BYTES: usize = 16;
 /// need no escaping in JSON. Neither system compresses them.
 const POOL_BYTES: usize = 1 << 20;
 
+/// Exponent of the zipfian distribution, as in YCSB.
+const SKEW: f64 = 0.99;
+/// A prime above any number of keys, so that its multiples reach each key once.
+const SCATTER: u64 = 2_654_435_761;
+
 /// Source of keys and values, reproducible from its seed.
 #[derive(Clone, Debug)]
 pub(crate) struct Keys {
@@ -60,6 +65,14 @@ impl Draw {
         key(number)
     }
 
+    /// Returns a key by the continuous form of Zipf's law. The popular keys are not neighbours.
+    pub(crate) fn zipfian_key(&mut self) -> String {
+        let share = self.below(1 << 53) as f64 / (1_u64 << 53) as f64;
+        let [low, high] = [0.5, self.keys.count as f64 + 0.5].map(|end| end.powf(1.0 - SKEW));
+        let rank = (low + share * (high - low)).powf(1.0 / (1.0 - SKEW)).round() as u64;
+        key(rank * SCATTER % self.keys.count)
+    }
+
     /// Returns values for different keys, one from each of `count` equal parts of all keys.
     pub(crate) fn pairs(&mut self, count: u64) -> Vec<(String, Bytes)> {
         let width = (self.keys.count / count).max(1);
@@ -80,6 +93,14 @@ pub(crate) fn key(number: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_hundredth_of_the_zipfian_keys_gets_about_half_of_the_draws() {
+        let mut draw = Keys::new(10_000, 7).draw(0, 0);
+        let popular = Vec::from_iter((1..=100).map(|rank| key(rank * SCATTER % 10_000)));
+        let hits = (0..10_000).filter(|_| popular.contains(&draw.zipfian_key())).count();
+        assert!((5000..5500).contains(&hits), "{hits}");
+    }
 
     #[test]
     fn the_same_seed_gives_the_same_and_another_caller_something_else() {

@@ -23,7 +23,7 @@ use tokio::net::TcpStream;
 
 use crate::command::{KvCommand, Outcome, PACK_VERSION};
 use crate::credentials::Credentials;
-use crate::system::{Address, Layout, SNAPSHOT_ENTRIES, Status};
+use crate::system::{Address, Status};
 
 /// Timeout of a call, longer than any relevant duration.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -72,7 +72,6 @@ pub(crate) fn arguments(
     all: &[Address],
     directory: &Path,
     credentials: Option<&Credentials>,
-    layout: Layout,
 ) -> Vec<OsString> {
     let members: Vec<String> = all
         .iter()
@@ -91,9 +90,6 @@ pub(crate) fn arguments(
         "--members".into(),
         members.join(",").into(),
     ];
-    if layout.equal_snapshots {
-        arguments.extend(["--snapshot-after".into(), SNAPSHOT_ENTRIES.to_string().into()]);
-    }
     match credentials {
         None => arguments.push("--plaintext".into()),
         Some(Credentials { ca, cert, key, .. }) => {

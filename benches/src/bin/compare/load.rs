@@ -5,10 +5,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use anyhow::Context as _;
-use telegraph_benches::{Histogram, Usage, anonymous_bytes, forget_peak};
+use anyhow::{Context as _, ensure};
+use telegraph_benches::{Histogram, Machine, Usage, anonymous_bytes, forget_peak};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::client::{Client, Mix};
 use crate::disk;
@@ -17,6 +17,14 @@ use crate::options::Plan;
 
 /// Number of callers that fill a cluster: enough for the full speed of both systems.
 const FILLERS: u64 = 512;
+
+/// Pause of a caller after a failure, in which a cluster can elect a leader.
+const AFTER_FAILURE: Duration = Duration::from_secs(2);
+
+/// Share of the machine above which calls at a fixed rate mostly wait for a processor.
+const SATURATED_SHARE: f64 = 0.6;
+/// Median latency that shows a backlog of such calls, for example behind a slow disk.
+const BACKLOG_US: f64 = 100_000.0;
 
 /// Number of measurements so far. Each draws other keys.
 static MEASUREMENTS: AtomicU64 = AtomicU64::new(0);
@@ -58,6 +66,10 @@ pub(crate) struct Measured {
     pub(crate) cpu_s: f64,
     /// Processor time of this process, in seconds.
     pub(crate) generator_cpu_s: f64,
+    /// Average number of processors that the members and this process used at a fixed rate.
+    pub(crate) busy_cores: Option<f64>,
+    /// Whether those are too many for a comparison, or the calls have piled up.
+    pub(crate) is_saturated: bool,
     /// Sum of the members' peak memory, in bytes.
     pub(crate) peak_bytes: u64,
     /// Sum of their memory without mapped files at the end, in bytes.
@@ -127,6 +139,12 @@ pub(crate) async fn run(
     let mut measured = counts.measured()?;
     measured.cpu_s = after.cpu_s - before.cpu_s;
     measured.generator_cpu_s = own_after.cpu_s - own_before.cpu_s;
+    if load.rate.is_some() {
+        let busy = (measured.cpu_s + measured.generator_cpu_s) / load.window.as_secs_f64();
+        measured.busy_cores = Some(busy);
+        measured.is_saturated = busy > SATURATED_SHARE * Machine::here().processors as f64
+            || measured.p50_us > BACKLOG_US;
+    }
     measured.peak_bytes = after.peak_bytes;
     measured.anonymous_bytes = anonymous_bytes(processes)?;
     let in_a_call = load.mix.operations();
@@ -140,6 +158,46 @@ pub(crate) async fn run(
         .filter(|_| user_bytes > 0.0)
         .map(|(before, after)| after.saturating_sub(before) as f64 / user_bytes);
     Ok(measured)
+}
+
+/// Makes a number of calls, however long they take, and measures only their rate and latency. A
+/// caller gives up after its third failure.
+pub(crate) async fn run_calls(
+    client: &Client,
+    keys: &Keys,
+    load: &Load,
+    calls: u64,
+) -> anyhow::Result<Measured> {
+    let from = Instant::now();
+    let counts = Arc::new(LoadCounts::new(from, from));
+    let begun = Arc::new(AtomicU64::new(0));
+    let number = MEASUREMENTS.fetch_add(1, Relaxed);
+    let mix = load.mix;
+    let mut callers = JoinSet::new();
+    for caller in 0..load.clients {
+        let client = client.clone();
+        let counts = Arc::clone(&counts);
+        let begun = Arc::clone(&begun);
+        let mut draw = keys.draw(number, caller);
+        callers.spawn(async move {
+            let mut failures = 0;
+            while failures < 3 && begun.fetch_add(1, Relaxed) < calls {
+                let started = Instant::now();
+                let outcome = client.call(mix, caller as usize, &mut draw).await;
+                let has_failed = outcome.is_err();
+                counts.note_at(from, started, matches!(outcome, Ok(true)), outcome.map(drop));
+                if has_failed {
+                    failures += 1;
+                    sleep(AFTER_FAILURE).await;
+                }
+            }
+        });
+    }
+    callers.join_all().await;
+    let measured = counts.measured()?;
+    ensure!(begun.load(Relaxed) >= calls, "all callers gave up: {:?}", measured.first_failure);
+    let ops_per_s = measured.operations as f64 / from.elapsed().as_secs_f64();
+    Ok(Measured { ops_per_s, ..measured })
 }
 
 async fn call(client: Client, mut draw: Draw, mix: Mix, turn: usize, counts: Arc<LoadCounts>) {
@@ -260,7 +318,11 @@ pub(crate) async fn fill(client: &Client, keys: &Keys, count: u64, mix: Mix) -> 
                 } else {
                     let pairs =
                         (number..count.min(number + step)).map(|it| (key(it), draw.value()));
-                    client.put_all(caller as usize, pairs.collect()).await?;
+                    let pairs = Vec::from_iter(pairs);
+                    if client.put_all(caller as usize, pairs.clone()).await.is_err() {
+                        sleep(AFTER_FAILURE).await;
+                        client.put_all(caller as usize, pairs).await?;
+                    }
                 }
             }
         });

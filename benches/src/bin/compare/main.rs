@@ -11,7 +11,8 @@
 //!    (`disk.rs`, `trace.rs`).
 //! 4. Then leaders are killed and all members restarted, alternating between both systems
 //!    (`torn.rs`, `probe.rs`).
-//! 5. `figures.rs` compares the results round by round, and `report.rs` prints them.
+//! 5. `tables.rs` measures a large state on disk, with several settings of ours.
+//! 6. `figures.rs` compares the results round by round, and `report.rs` prints them.
 
 mod client;
 mod cluster;
@@ -35,11 +36,13 @@ mod parts;
 mod probe;
 mod report;
 mod system;
+mod tables;
 mod torn;
 mod trace;
 mod ways;
 
 use std::io;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -66,11 +69,16 @@ fn compare() -> anyhow::Result<()> {
     if !etcd::has_http_port(&options.etcd) {
         report::progress("this etcd is slow under TLS; get a newer one with benches/get-etcd.sh");
     }
-    let kv_service = options.kv_service.clone().map_or_else(kv_service::build, Ok)?;
+    let plan = options.plan();
+    plan.tables.check()?;
+    let kv_service = match &options.kv_service {
+        Some(program) => program.clone(),
+        None if plan.parts == [Part::Tables] => PathBuf::new(),
+        None => kv_service::build()?,
+    };
     let data = telegraph_benches::data_folder(options.data.clone())?;
     let directory = tempfile::Builder::new().prefix("compare-").tempdir_in(data)?;
     let credentials = Credentials::make(directory.path())?;
-    let plan = options.plan();
     let about = options.circumstances(etcd, &plan);
     let setup = Setup {
         etcd: options.etcd.clone(),
@@ -116,6 +124,9 @@ async fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     }
     if plan.has(Part::Restart) {
         torn::restarts(setup, report).await?;
+    }
+    if plan.has(Part::Tables) {
+        Box::pin(tables::measure(setup, report)).await?;
     }
     Ok(())
 }

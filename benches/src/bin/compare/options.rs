@@ -1,5 +1,7 @@
 //! Command line of the program, and the plan of measurements derived from it.
 
+mod tables;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -8,6 +10,7 @@ use clap::{Parser, ValueEnum};
 use telegraph_benches::{Circumstances, Machine, commit};
 
 use crate::keys::{KEY_BYTES, VALUE_BYTES};
+use crate::options::tables::{TableOptions, TablePlan};
 
 /// Compares three processes of etcd with three of a service on raft-core under the same load.
 #[derive(Clone, Debug, Parser)]
@@ -21,8 +24,7 @@ pub(crate) struct Options {
     /// Measure only these parts [default: all except `steady`].
     #[arg(long, value_enum, value_delimiter = ',', value_name = "PARTS")]
     pub(crate) only: Vec<Part>,
-    /// Number of turns of each system [default: 4; 3 for `tables` and `fixed-rate`; 1 with
-    /// --quick and for `steady`].
+    /// Number of turns of each system [default: 4; 1 with --quick and for `steady`].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub(crate) rounds: Option<u32>,
     /// Numbers of callers that each wait for a reply. There is one measurement for each number;
@@ -31,9 +33,13 @@ pub(crate) struct Options {
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) clients: Vec<u32>,
     /// Duration of each measurement after its warm-up, in seconds [default: 5, or 0.5 with --quick;
-    /// for `tables` 60 and for `steady` 600, or 2 with --quick].
+    /// for `steady` 600, or 2 with --quick]. `fixed-rate` takes twice as long.
     #[arg(long, value_parser = seconds)]
     pub(crate) seconds: Option<Duration>,
+    /// Writes per second in `fixed-rate`. There is one measurement for each number.
+    #[arg(long, value_delimiter = ',', default_value = "250,500,1000,2000")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    rates: Vec<u32>,
     /// Number of connections to the leader, shared by the callers of etcd and by the readers of
     /// kv_service.
     #[arg(long, default_value = "4", value_parser = clap::value_parser!(u32).range(1..=1000))]
@@ -64,6 +70,8 @@ pub(crate) struct Options {
     /// Seed of the random keys and values.
     #[arg(long, default_value = "1")]
     pub(crate) seed: u64,
+    #[command(flatten)]
+    tables: TableOptions,
 }
 
 /// Part of the measurements.
@@ -79,9 +87,9 @@ pub(crate) enum Part {
     SlowSync,
     /// Single writes as JSON over HTTPS, without and with idempotency keys.
     Gateway,
-    /// Single writes to a typed redb table with two million keys, also beside a slow query.
+    /// A large state in typed redb tables: writes, reads, a queue, restarts and a new member.
     Tables,
-    /// Latency of writes that arrive at half of etcd's highest rate, across snapshots.
+    /// Latency and CPU time of evenly spaced writes.
     FixedRate,
     /// Linearizable reads.
     Read,
@@ -121,11 +129,9 @@ pub(crate) struct Plan {
     pub(crate) quick: bool,
     /// Numbers of callers that were asked for.
     clients: Vec<u32>,
-    /// Number of turns of each system in `tables` and `fixed-rate`.
-    pub(crate) long_rounds: u32,
-    /// Duration of a measurement in `tables`.
-    pub(crate) long_window: Duration,
-    pub(crate) table_keys: u64,
+    /// Writes per second in `fixed-rate`.
+    pub(crate) rates: Vec<u32>,
+    pub(crate) tables: TablePlan,
     /// Number of turns of each system under a long load.
     pub(crate) steady_rounds: u32,
     /// Duration of the long load.
@@ -163,9 +169,8 @@ impl Options {
             rounds: self.rounds.unwrap_or(if quick { 1 } else { 4 }),
             quick,
             clients: self.clients.clone(),
-            long_rounds: self.rounds.unwrap_or(if quick { 1 } else { 3 }),
-            long_window: self.seconds.unwrap_or(millis(2000, 60_000)),
-            table_keys: if quick { 20_000 } else { 2_000_000 },
+            rates: self.rates.clone(),
+            tables: self.tables.plan(quick),
             steady_rounds: self.rounds.unwrap_or(1),
             steady: self.seconds.unwrap_or(millis(2000, 600_000)),
             warming: millis(150, 500),
@@ -192,6 +197,8 @@ impl Options {
             value_bytes: VALUE_BYTES,
             keys: plan.keys,
             entries: plan.entries,
+            table_keys: plan.tables.keys,
+            table_writes: plan.tables.writes,
             window_s: plan.window.as_secs_f64(),
             seed: plan.seed,
         }
@@ -308,6 +315,9 @@ mod tests {
             ["--clients", "0"],
             ["--seconds", "0"],
             ["--only", "x"],
+            ["--rates", "0"],
+            ["--table-keys", "0"],
+            ["--variants", "x"],
         ] {
             assert!(
                 Options::try_parse_from(["compare"].iter().chain(&wrong)).is_err(),

@@ -1,21 +1,17 @@
 //! The parts of the comparison that put both systems under load.
 
-use std::time::Duration;
-
-use anyhow::{bail, ensure};
 use telegraph_benches::{ROUND_TRIPS, Usage};
 use tokio::time::sleep;
 
-use crate::client::{Client, Mix};
+use crate::client::Mix;
 use crate::cluster::{Cluster, Setup};
 use crate::embedded;
 use crate::figures::Row;
-use crate::keys::{Keys, VALUE_BYTES};
 use crate::load::{self, Load};
 use crate::options::Part;
 use crate::pair::Pair;
 use crate::report::Report;
-use crate::system::{Layout, Program, SNAPSHOT_ENTRIES, System, in_turn};
+use crate::system::{Layout, Program, System, in_turn};
 
 const TLS: Layout = Layout { tls: true, ..Layout::USUAL };
 
@@ -74,7 +70,6 @@ pub(crate) async fn measure(setup: &Setup, report: &mut Report) -> anyhow::Resul
     for part in &plan.parts {
         match part {
             Part::Idle => idle(setup, report).await?,
-            Part::Tables => tables(setup, report).await?,
             Part::FixedRate => fixed_rate(setup, report).await?,
             Part::Distance => apart(setup, report).await?,
             Part::Embedded => beside_embedded(setup, report).await?,
@@ -95,57 +90,16 @@ async fn idle(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Measures writes to a state that is much larger than redb's cache, and then one writer with and
-/// without scans of that state beside it.
-async fn tables(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
-    let plan = &setup.plan;
-    let mut pair = Pair::start(setup, Program::HostOnTables, TLS).await?;
-    pair.keys = Keys::new(plan.table_keys, plan.seed);
-    let mut pair = pair.filled().await?;
-    for clients in plan.clients(Part::Tables) {
-        let load = Load { window: plan.long_window, ..Load::new(plan, Mix::Writes, clients) };
-        pair.measure("tables", load, plan.long_rounds, report).await?;
-    }
-    let Client::Host(reader) = pair.clusters[1].client().await? else { bail!("it is not hosted") };
-    let scan = async || {
-        let bytes = reader.scan().await?;
-        ensure!(bytes as u64 == plan.table_keys * VALUE_BYTES as u64, "a scan read {bytes} bytes");
-        Ok(())
-    };
-    scan().await?;
-    for round in 1..=plan.long_rounds {
-        for system in in_turn([System::HostOnTables, System::BesideScan], round) {
-            pair.settle().await?;
-            let writing = pair.turn(1, "slow query", Load::new(plan, Mix::Writes, 1), round);
-            let mut writing = Box::pin(writing);
-            let row = loop {
-                tokio::select! {
-                    row = &mut writing => break row?,
-                    scanned = scan(), if system == System::BesideScan => scanned?,
-                }
-            };
-            report.rows.push(Row { system: system.name(), ..row });
-        }
-    }
-    pair.trace(report).await
-}
-
-/// Measures latency while writes arrive at half of etcd's highest rate. Every turn is long enough
-/// for a snapshot, unless the run is a quick one.
+/// Measures evenly spaced writes. The rows have the rate in place of the number of callers.
 async fn fixed_rate(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
-    let (plan, layout) = (&setup.plan, Layout { equal_snapshots: true, ..Layout::USUAL });
-    let mut pair = Pair::start(setup, Program::KvService, layout).await?.filled().await?;
-    let mut highest = 0.0_f64;
-    for clients in [256, 1024] {
-        pair.settle().await?;
-        let row = pair.turn(0, "highest rate", Load::new(plan, Mix::Writes, clients), 1).await?;
-        highest = highest.max(row.ops_per_s.unwrap_or_default());
+    let plan = &setup.plan;
+    let mut pair = Pair::start(setup, Program::KvService, Layout::USUAL).await?.filled().await?;
+    for &rate in &plan.rates {
+        let usual = Load::new(plan, Mix::Writes, rate);
+        let load = Load { rate: Some(rate.into()), window: plan.window * 2, ..usual };
+        pair.measure("fixed rate", load, plan.rounds, report).await?;
     }
-    let mut load = Load { rate: Some(highest / 2.0), ..Load::new(plan, Mix::Writes, 1) };
-    if !plan.quick {
-        load.window = Duration::from_secs_f64(1.2 * f64::from(SNAPSHOT_ENTRIES) / (highest / 2.0));
-    }
-    pair.measure("fixed rate", load, plan.long_rounds, report).await
+    Ok(())
 }
 
 /// Measures the writes of empty clusters whose members are far apart.

@@ -161,7 +161,14 @@ fn title(load: &Shape, about: &Circumstances) -> String {
         ("failover", _) => "kill -9 of the leader to the next acknowledged write".to_owned(),
         ("freeze", _) => "SIGSTOP of the leader to the next linearizable read".to_owned(),
         ("pause", _) => "five pauses of the leader, of 350 to 650 ms".to_owned(),
-        ("fixed rate", _) => "writes at a fixed rate".to_owned(),
+        ("fixed rate", rate) => format!("{rate} evenly spaced writes a second"),
+        (workload, 0) if workload.starts_with("tables") => {
+            format!("{workload}, {} keys", about.table_keys)
+        }
+        (workload @ ("tables, uniform" | "tables, zipfian"), clients) => {
+            let Circumstances { table_writes, table_keys, .. } = about;
+            format!("{workload}, {table_writes} writes to {table_keys} keys, {clients} callers")
+        }
         ("idle", _) => "idle".to_owned(),
         (workload, 1) if workload.starts_with("restart") => {
             format!("{workload}, {} entries", about.entries)
@@ -237,9 +244,8 @@ fn number(value: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::Lead;
     use crate::options::Options;
-    use crate::system::System;
+    use crate::system::{Lead, System};
     use clap::Parser as _;
 
     fn example() -> (Report, Circumstances) {

@@ -3,10 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use serde::Deserialize;
-
-/// Number of entries after which etcd 3.5 takes a snapshot by default.
-pub(crate) const SNAPSHOT_ENTRIES: u32 = 100_000;
+use serde::{Deserialize, Serialize};
 
 /// A system that runs as three processes. The first one is the reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,6 +16,10 @@ pub(crate) enum Program {
     HostInMemory,
     /// The same with a typed table of `raft-core-redb`.
     HostOnTables,
+    /// The same with a write buffer of 256 MiB.
+    HostTuned,
+    /// `HostOnTables` of another build of this program.
+    Baseline,
 }
 
 /// Conditions under which both systems run.
@@ -31,8 +32,8 @@ pub(crate) struct Layout {
     pub(crate) slow_syncs: bool,
     /// Whether etcd's election timeout is shortened to about that of raft-core.
     pub(crate) equal_timers: bool,
-    /// Whether kv_service takes snapshots as often as etcd does.
-    pub(crate) equal_snapshots: bool,
+    /// Whether etcd compacts only when it is asked to.
+    pub(crate) manual_compaction: bool,
 }
 
 impl Layout {
@@ -41,7 +42,7 @@ impl Layout {
         round_trip: Duration::ZERO,
         slow_syncs: false,
         equal_timers: false,
-        equal_snapshots: false,
+        manual_compaction: false,
     };
 }
 
@@ -61,7 +62,9 @@ pub(crate) enum System {
     KvService,
     HostInMemory,
     HostOnTables,
-    /// The same while a query reads all rows.
+    HostTuned,
+    Baseline,
+    /// `HostOnTables` while a query reads all rows.
     BesideScan,
     /// Three members of raft-core in this process, with a state machine that counts commands.
     Embedded,
@@ -78,6 +81,14 @@ pub(crate) struct Address {
     pub(crate) peer: String,
     /// Address at which the other members reach `peer`.
     pub(crate) advertised: String,
+}
+
+/// Leader and term. Every election ends with a new term, even if the same member wins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Lead {
+    pub(crate) term: u64,
+    /// Id of the leader.
+    pub(crate) leader: u64,
 }
 
 /// Status of a member.
@@ -99,20 +110,25 @@ impl Program {
 
 impl System {
     /// All systems, in the order of the tables.
-    pub(crate) const ALL: [System; 7] = [
+    pub(crate) const ALL: [System; 9] = [
         System::Etcd,
         System::KvService,
         System::HostInMemory,
         System::HostOnTables,
+        System::HostTuned,
+        System::Baseline,
         System::BesideScan,
         System::Embedded,
         System::EmbeddedMemory,
     ];
 
     /// Pairs of systems whose figures are divided, if both were measured under the same load.
-    pub(crate) const RATIOS: [(System, System); 6] = [
+    pub(crate) const RATIOS: [(System, System); 9] = [
         (System::HostInMemory, System::Etcd),
         (System::HostOnTables, System::Etcd),
+        (System::HostTuned, System::Etcd),
+        (System::HostOnTables, System::Baseline),
+        (System::HostTuned, System::Baseline),
         (System::BesideScan, System::HostOnTables),
         (System::KvService, System::Etcd),
         (System::Embedded, System::Etcd),
@@ -126,6 +142,8 @@ impl System {
             System::KvService => "kv_service",
             System::HostInMemory => "host in memory",
             System::HostOnTables => "host on tables",
+            System::HostTuned => "tuned tables",
+            System::Baseline => "baseline",
             System::BesideScan => "beside a scan",
             System::Embedded => "embedded",
             System::EmbeddedMemory => "embedded, memory log",
@@ -140,6 +158,8 @@ impl From<Program> for System {
             Program::KvService => System::KvService,
             Program::HostInMemory => System::HostInMemory,
             Program::HostOnTables => System::HostOnTables,
+            Program::HostTuned => System::HostTuned,
+            Program::Baseline => System::Baseline,
         }
     }
 }

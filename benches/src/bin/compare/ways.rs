@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 
 use bytes::Bytes;
+use futures_util::future::try_join_all;
 use telegraph_benches::Link;
 use telegraph_service::testing::free_address;
 
@@ -16,6 +17,9 @@ use crate::{etcd, gateway, host, kv_service};
 
 /// Number of members in a cluster.
 pub(crate) const MEMBERS: usize = 3;
+
+/// The only setting in which the tuned tables differ: a write buffer of 256 MiB.
+const TUNED: [&str; 2] = ["--table-buffer-bytes", "268435456"];
 
 /// Addresses of the members. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -66,9 +70,10 @@ impl Ways {
         let hosted = |kind| host::arguments(kind, index, all, directory, &self.credentials);
         match self.program {
             Program::Etcd => etcd::arguments(index, all, directory, tls, layout),
-            Program::KvService => kv_service::arguments(index, all, directory, tls, layout),
+            Program::KvService => kv_service::arguments(index, all, directory, tls),
             Program::HostInMemory => hosted(IN_MEMORY),
-            Program::HostOnTables => hosted(ON_TABLES),
+            Program::HostOnTables | Program::Baseline => hosted(ON_TABLES),
+            Program::HostTuned => [hosted(ON_TABLES), TUNED.map(OsString::from).into()].concat(),
         }
     }
 
@@ -85,6 +90,19 @@ impl Ways {
     /// Compacts a cluster of etcd.
     pub(crate) async fn compact(&self) -> anyhow::Result<()> {
         etcd::compact(etcd::channel(&self.addresses[0].client, self.tls())?).await
+    }
+
+    /// Has all hosted members write a snapshot, which also flushes their write buffers.
+    pub(crate) async fn snapshot(&self) -> anyhow::Result<()> {
+        let of = async |index| self.gateway(index).await?.snapshot().await;
+        try_join_all((0..MEMBERS).map(of)).await.map(drop)
+    }
+
+    /// Tells etcd's leader that a new member follows the member `id` at the address `index`.
+    pub(crate) async fn replace(&self, leader: usize, index: usize, id: u64) -> anyhow::Result<()> {
+        let scheme = if self.layout.tls { "https" } else { "http" };
+        let url = format!("{scheme}://{}", self.addresses[index].advertised);
+        etcd::replace(etcd::channel(&self.addresses[leader].client, self.tls())?, id, url).await
     }
 
     /// Creates a load client that sends all calls to the leader.
@@ -157,7 +175,7 @@ impl Ways {
                 client.get(0, key.to_owned()).await
             }
             Program::KvService => kv_service::get_once(address, key).await,
-            _ => anyhow::bail!("the hosted service reads no single keys"),
+            _ => anyhow::bail!("the hosted service is read through its client"),
         }
     }
 }

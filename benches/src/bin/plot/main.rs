@@ -6,12 +6,17 @@
 //!    same number of clients into one point.
 //! 2. `chart.rs` selects the content: throughput in one chart, latency in the other.
 //! 3. `drawing.rs` draws the charts. The same figures always produce the same bytes.
-//! 4. On request, `page.rs` writes the tables of the performance page.
+//! 4. On request, `page.rs` writes the tables of the performance page, and `readme.rs` those of
+//!    the READMEs. Both choose among the lines (`line.rs`) of the run (`run.rs`).
 
 mod chart;
 mod drawing;
 mod figures;
+mod labels;
+mod line;
 mod page;
+mod readme;
+mod run;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -21,6 +26,7 @@ use clap::Parser;
 
 use crate::chart::Chart;
 use crate::figures::Figures;
+use crate::run::Run;
 
 /// Plots the measurements of `compare`.
 #[derive(Clone, Debug, Parser)]
@@ -32,16 +38,37 @@ struct Options {
     /// Markdown file in which to replace the tables after the line `<!-- compare -->`.
     #[arg(long, value_name = "FILE")]
     page: Option<PathBuf>,
+    /// Command of the run, which that page then names.
+    #[arg(long, requires = "page")]
+    command: Option<String>,
+    /// READMEs in which to replace the tables under `## Performance` or `## Rendimiento`.
+    #[arg(long, value_name = "FILE")]
+    readme: Vec<PathBuf>,
 }
 
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
+    let mut documents = Vec::new();
+    for path in options.page.iter().chain(&options.readme) {
+        let text = updated(path, &options).with_context(|| path.display().to_string())?;
+        documents.push((path, text));
+    }
     run(&options.figures, &options.directory)?;
-    let Some(path) = options.page else { return Ok(()) };
-    let file = || path.display().to_string();
-    let before = fs::read_to_string(&path).with_context(file)?;
-    let after = page::updated(&before, &fs::read_to_string(options.figures)?).with_context(file)?;
-    fs::write(&path, after).with_context(file)
+    for (path, text) in documents {
+        fs::write(path, text).with_context(|| path.display().to_string())?;
+    }
+    Ok(())
+}
+
+/// Returns the new text of the page or of a README.
+fn updated(path: &Path, options: &Options) -> anyhow::Result<String> {
+    let json = fs::read_to_string(&options.figures);
+    let run = Run::parse(&json.with_context(|| options.figures.display().to_string())?)?;
+    let before = fs::read_to_string(path)?;
+    match options.page.as_deref() == Some(path) {
+        true => page::updated(&before, &run, options.command.as_deref()),
+        false => readme::updated(&before, &run),
+    }
 }
 
 /// Draws both charts before it writes the first one.

@@ -1,211 +1,132 @@
 //! Tables of the performance page.
 
-use anyhow::{Context as _, ensure};
-use serde::Deserialize;
+use anyhow::Context as _;
 use telegraph_benches::Circumstances;
+
+use crate::labels::Language::English;
+use crate::line::{FIXED_RATE, Line, costs, lines, table, throughput};
+use crate::run::{P99, RATE, Run, grouped};
 
 const BEGIN: &str = "<!-- compare -->";
 const END: &str = "<!-- end -->";
-const RATE: &str = "operations/s";
 
-/// Rows of throughput: workload, use of TLS, and label.
-const LOADS: [(&str, bool, &str); 19] = [
-    ("separate", false, "writes, with a client and connection for each caller"),
-    ("slow sync", false, "the same, while each sync takes 2 ms longer"),
-    ("request", false, "writes, with an HTTP/2 request for each"),
-    ("write", false, "writes through one client †"),
-    ("write", true, "writes through one client, with TLS †"),
-    ("tables", true, "writes to two million keys in typed redb tables, with TLS †"),
-    ("gateway", true, "writes as JSON over HTTPS, with our state in memory"),
-    ("gateway, keys", true, "the same with idempotency keys, which etcd does not have"),
-    ("bulk", false, "writes, 128 in each transaction or command"),
-    ("batch", false, "the same, but ours are 128 commands in a `propose_batch`"),
-    ("packed", false, "our writes through a `Packer`, against single puts †"),
-    ("embedded", false, "our embedded nodes that only count, against remote puts"),
-    ("steady", false, "writes for a long time †"),
-    ("2 ms apart", false, "writes, with members 2 ms apart †"),
-    ("20 ms apart", false, "writes, with members 20 ms apart †"),
-    ("100 ms apart", false, "writes, with members 100 ms apart †"),
-    ("read", false, "linearizable reads, with an HTTP/2 request for each"),
-    ("query", false, "linearizable reads through one client †"),
-    ("mixed", false, "nine reads for each write †"),
-];
+/// Figures in the table of fixed rates.
+const AT_A_RATE: [&str; 4] = ["CPU s/1,000", "busy cores", "p50, us", P99];
 
-/// Rows in which less is better: workload, figure, and label.
-const COSTS: [(&str, &str, &str); 9] = [
-    ("tables", "p99, us", "p99 latency of the writes to two million keys, µs †"),
-    ("tables", "anonymous, MiB", "memory of three members with two million keys, MiB"),
-    ("tables", "disk B/user B", "their bytes to disk for each byte of key and value"),
-    ("idle", "memory, MiB", "memory of three empty members, MiB"),
-    ("failover", "time, ms", "from `kill -9` of the leader to the next write, ms"),
-    ("freeze", "time, ms", "from a hang of the leader to the next read, ms"),
-    ("pause", "elections", "elections in five pauses of the leader, of 350 to 650 ms"),
-    ("restart, read", "time, ms", "from a restart of all members to the first read, ms"),
-    ("restart, write", "time, ms", "from a restart of all members to the first write, ms"),
-];
-
-#[derive(Deserialize)]
-struct Run {
-    circumstances: Circumstances,
-    summaries: Vec<Summary>,
-    rows: Vec<serde_json::Value>,
-}
-
-#[derive(Deserialize)]
-struct Summary {
-    workload: String,
-    tls: bool,
-    clients: u32,
-    figure: String,
-    /// The reference first.
-    medians: Vec<Spread>,
-    ratios: Vec<Spread>,
-}
-
-/// Files of older versions lack the range of a system's own figures.
-#[derive(Deserialize)]
-struct Spread {
-    #[serde(alias = "median")]
-    value: f64,
-    min: Option<f64>,
-    max: Option<f64>,
-}
-
-/// Returns a page with the tables of the run that `compare --json` has written.
-pub(crate) fn updated(page: &str, json: &str) -> anyhow::Result<String> {
-    let run: Run = serde_json::from_str(json)?;
-    ensure!(!run.circumstances.quick, "the figures of `--quick` are not for quoting");
+/// Returns a page with the tables of a run.
+pub(crate) fn updated(page: &str, run: &Run, command: Option<&str>) -> anyhow::Result<String> {
     let parts =
         page.split_once(BEGIN).and_then(|(head, rest)| Some((head, rest.split_once(END)?.1)));
     let (head, tail) = parts.with_context(|| format!("it needs the lines {BEGIN} and {END}"))?;
-    let text = [run.source(), run.loads(), run.costs(), run.notes()].join("\n");
-    Ok(format!("{head}{BEGIN}\n{text}{END}{tail}"))
+    let all = lines(run);
+    let (large, small): (Vec<_>, Vec<_>) =
+        all.iter().partition(|it| it.workload().starts_with("tables"));
+    let [keys, entries, writes] =
+        [run.circumstances.keys, run.circumstances.entries, run.circumstances.table_writes]
+            .map(grouped);
+    let about_small = format!("The loads use {keys} keys, and the restarts {entries}.");
+    let about_large = format!(
+        "All callers share one client with TLS. A turn has {writes} writes and ends with our \
+         snapshot or etcd's compaction.\nIts rate, CPU time, bytes and peak memory include \
+         that work."
+    );
+    let about_rates = "Busy cores include the load generator. There is no ratio if either side \
+                       uses more than 60 % of the machine,\nor falls behind the rate.";
+    let about_rest = "These are all further figures of the run in which etcd is better.";
+    let rest = all.iter().filter(|it| it.is_behind() && !is_shown(it));
+    let text = [
+        source(run, command),
+        section("A small state", &about_small, &rates_and_costs(&small)),
+        section("A large state on disk", &about_large, &rates_and_costs(&large)),
+        slow_query(run).unwrap_or_default(),
+        section("Evenly spaced writes", about_rates, &fixed_rates(&all)),
+        section("Where else we are behind", about_rest, &costs(rest, English)),
+    ];
+    Ok(format!("{head}{BEGIN}\n{}{END}{tail}", text.concat()))
 }
 
-impl Run {
-    fn find<'a>(&'a self, workload: &'a str, figure: &'a str) -> impl Iterator<Item = &'a Summary> {
-        self.summaries.iter().filter(move |it| it.workload == workload && it.figure == figure)
-    }
-
-    fn source(&self) -> String {
-        let Circumstances { etcd, machine, .. } = &self.circumstances;
-        let failed: u64 = self.rows.iter().filter_map(|row| row["failures"].as_u64()).sum();
-        let elected = self.rows.iter().filter(|row| row["lead_before"] != row["lead_after"]);
-        let (theirs, ours): (Vec<_>, Vec<_>) = elected.partition(|row| row["system"] == "etcd");
-        format!(
-            "This run compares with {} on {machine}.\nFailed calls: {failed}. Turns under load \
-             with an election: {} of etcd, {} of raft-core.\n",
-            etcd.replace(" Version:", ""),
-            theirs.len(),
-            ours.len(),
-        )
-    }
-
-    fn loads(&self) -> String {
-        let mut table = "| operations per second | callers | etcd | raft-core | ratio | \
-                         generator's CPU per operation for each, µs |\n|---|--:|--:|--:|--:|--:|\n"
-            .to_owned();
-        for (workload, tls, label) in LOADS {
-            for rate in self.find(workload, RATE).filter(|it| it.tls == tls) {
-                let all = self.find(workload, "generator CPU");
-                let cpu = all.filter(|it| (it.tls, it.clients) == (tls, rate.clients));
-                let cpu = cpu.flat_map(|it| &it.medians).map(|it| number(it.value * 1e3));
-                let (cpu, callers) =
-                    (Vec::from_iter(cpu).join(" / "), grouped(rate.clients.into()));
-                table +=
-                    &format!("| {label} | {callers} | {} | {cpu} |\n", rate.cells().join(" | "));
-            }
-        }
-        table
-    }
-
-    fn costs(&self) -> String {
-        let mut table =
-            "| less is better | etcd | raft-core | ratio |\n|---|--:|--:|--:|\n".to_owned();
-        for (workload, figure, label) in COSTS {
-            for cost in self.find(workload, figure) {
-                table += &format!("| {label} | {} |\n", cost.cells().join(" | "));
-            }
-        }
-        table
-    }
-
-    fn notes(&self) -> String {
-        let mut notes = String::new();
-        if self.find("restart, read", "time, ms").next().is_some() {
-            let keys = grouped(self.circumstances.entries);
-            notes += &format!("The restarted members have {keys} keys.\n");
-        }
-        let slow = |figure| self.find("slow query", figure).map(Summary::cells);
-        let ratios = [RATE, "p50, us", "p99, us"].map(|it| slow(it).next());
-        if let [Some([.., rate]), Some([.., p50]), Some([.., p99])] = ratios {
-            notes += &format!(
-                "While a query scans the redb tables, a single writer keeps {rate} of its rate.\n\
-                 Its median latency is {p50} times the usual, and its p99 latency {p99} times.\n"
-            );
-        }
-        notes
+/// Returns whether a figure is on the page, whoever leads in it.
+pub(crate) fn is_shown(line: &Line<'_>) -> bool {
+    match line.workload() {
+        FIXED_RATE => AT_A_RATE.contains(&line.figure()),
+        _ => line.is_main_cost() || [RATE, P99].contains(&line.figure()),
     }
 }
 
-impl Summary {
-    /// Returns the reference's figure, ours, and their ratio.
-    fn cells(&self) -> [String; 3] {
-        let all = [self.medians.first(), self.medians.get(1), self.ratios.first()];
-        all.map(|it| it.map(Spread::text).unwrap_or_default())
-    }
+fn source(run: &Run, command: Option<&str>) -> String {
+    let Circumstances { etcd, machine, .. } = &run.circumstances;
+    let failed: u64 = run.rows.iter().filter_map(|row| row["failures"].as_u64()).sum();
+    let published = run.rows.iter().filter(|row| row["system"] != "baseline");
+    let elected = published.filter(|row| row["lead_before"] != row["lead_after"]);
+    let (theirs, ours): (Vec<_>, Vec<_>) = elected.partition(|row| row["system"] == "etcd");
+    format!(
+        "One run{} compared with {} on {machine}.\nIt had {failed} failed calls. There was an \
+         election in {} of etcd's turns under load, and in {} of ours.\nA **bold** figure is \
+         behind etcd's.\n\n",
+        command.map(|it| format!(" of `{it}`")).unwrap_or_default(),
+        etcd.replace(" Version:", ""),
+        theirs.len(),
+        ours.len(),
+    )
 }
 
-impl Spread {
-    fn text(&self) -> String {
-        match self.min.map(number).zip(self.max.map(number)) {
-            Some((min, max)) if min != max => format!("{} ({min}–{max})", number(self.value)),
-            _ => number(self.value),
-        }
-    }
+fn section(title: &str, about: &str, tables: &str) -> String {
+    if tables.is_empty() { String::new() } else { format!("### {title}\n\n{about}\n\n{tables}") }
 }
 
-/// Rounds to two significant digits, which is all that the rounds support.
-fn number(value: f64) -> String {
-    let rounded = format!("{value:.1e}").parse().unwrap_or(value);
-    match rounded {
-        0.0 => "0".to_owned(),
-        ..0.1 => format!("{rounded:.3}"),
-        ..1.0 => format!("{rounded:.2}"),
-        ..10.0 => format!("{rounded:.1}"),
-        _ => grouped(rounded as u64),
-    }
+fn rates_and_costs(lines: &[Line<'_>]) -> String {
+    throughput(lines.iter().filter(|it| it.is_throughput()), English)
+        + &costs(lines.iter().filter(|it| it.is_main_cost()), English)
 }
 
-fn grouped(value: u64) -> String {
-    match value {
-        ..1000 => value.to_string(),
-        _ => format!("{},{:03}", grouped(value / 1000), value % 1000),
-    }
+fn fixed_rates(lines: &[Line<'_>]) -> String {
+    let heading = "per second | our program | etcd's CPU per write, µs | ours | ratio | \
+                   busy cores, etcd / ours | p50, ms | p99, ms";
+    let [cpu, others @ ..] = AT_A_RATE;
+    let rows = lines.iter().filter(|it| it.workload() == FIXED_RATE && it.figure() == cpu);
+    let rows = rows.map(|line| {
+        let rate = grouped(line.summary.clients.into());
+        let others = others.map(|figure| line.cell_of(figure)).join(" | ");
+        format!("{rate} | `kv_service` | {} | {others}", line.cells())
+    });
+    table(heading, rows)
+}
+
+fn slow_query(run: &Run) -> Option<String> {
+    let ratio = |figure| {
+        let mut all = run.summaries.iter().filter(|it| it.workload == "slow query");
+        Some(all.find(|it| it.figure == figure)?.ratios.first()?.text())
+    };
+    Some(format!(
+        "While a query scans the default tables, a single writer keeps {} of its rate.\n\
+         Its median latency is {} times the usual, and its p99 latency {} times.\n\n",
+        ratio(RATE)?,
+        ratio("p50, us")?,
+        ratio(P99)?,
+    ))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::line::example;
 
     #[test]
-    fn only_the_marked_part_is_replaced_and_not_by_a_quick_run() {
-        let mut run = crate::figures::example();
-        run["summaries"] = serde_json::json!([{
-            "workload": "write", "tls": false, "clients": 1024, "figure": RATE,
-            "medians": [{"value": 9096.0}, {"value": 50_012.0, "min": 48_700.0, "max": 99_600.0}],
-            "ratios": [{"median": 5.51, "min": 0.871, "max": 9.97}],
-        }, {
-            "workload": "write", "tls": false, "clients": 1024, "figure": "generator CPU",
-            "medians": [{"value": 0.031}, {"value": 0.0042}], "ratios": [],
-        }]);
-        let page = updated(&format!("a\n{BEGIN}\nformer\n{END}\nz"), &run.to_string()).unwrap();
-        let row = "| 1,024 | 9,100 | 50,000 (49,000–100,000) | 5.5 (0.87–10) | 31 / 4.2 |\n\n";
-        assert!(page.contains(row), "{page}");
+    fn the_marked_part_gets_both_p99s_and_whatever_is_behind() {
+        let page = updated(&format!("a\n{BEGIN}\nformer\n{END}\nz"), &example(), None).unwrap();
+        let rate = "256 MiB buffer | 9,100 | 50,000 | 5.5 (0.87–10) | 1.5 / **3.0** |\n\n";
+        let memory = "1,024 callers: memory, MiB | tables, 256 MiB buffer | 10 | **30** | 3.0";
+        assert!(page.contains(rate) && page.contains(memory), "{page}");
+        assert_eq!(page.matches("point reads of 2,000 keys").count(), 2);
         assert!(page.starts_with('a') && page.ends_with('z') && !page.contains("former"));
-        assert_eq!(updated(&page, &run.to_string()).unwrap(), page);
-        assert!(updated("no marks", &run.to_string()).is_err());
+        assert_eq!(updated(&page, &example(), None).unwrap(), page);
+        assert!(updated("no marks", &example(), None).is_err());
+    }
+
+    #[test]
+    fn a_quick_run_is_not_published() {
+        let mut run = crate::figures::example();
         run["circumstances"]["quick"] = true.into();
-        assert!(updated(&page, &run.to_string()).is_err());
+        assert!(Run::parse(&run.to_string()).is_err());
     }
 }
