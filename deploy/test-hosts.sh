@@ -110,7 +110,9 @@ add_host() {
   start_host "$1"
   clone_to "$1"
   copy_images "$3" "$1"
-  on "$1" "$(manual "$2" 'docker swarm join-token manager' | grep 'docker swarm join')"
+  # Docker waits for only 20 s, and then goes on joining in the background.
+  on "$1" "$(manual "$2" 'docker swarm join-token manager' | grep 'docker swarm join')" ||
+    wait_until "host $1 to join" manual "$1" 'docker node ls'
   # The Swarm may take no change until its new manager has caught up.
   wait_until "the zone" manual "$2" 'docker node update --label-add telegraph.zone=ZONE HOST' "ZONE=$1" "HOST=host-$1"
 }
