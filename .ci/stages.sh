@@ -126,7 +126,7 @@ stage_killed_commands() {
 
 stage_alerts() {
   unpack prometheus
-  "$tools/prometheus/usr/bin/promtool" test rules deploy/monitoring/alerts_test.yml
+  "$tools/prometheus/usr/bin/promtool" test rules deploy/{,kubernetes/}monitoring/alerts_test.yml
 }
 
 # Lints the code behind optional features, which the tests do not build.
@@ -236,23 +236,20 @@ stage_operator() {
 }
 
 stage_containers() {
-  need_compiler
+  need_object_store
   ((EUID == 0)) || missing "root, to change Docker's volumes"
   docker info >/dev/null 2>&1 || missing "a Docker engine"
   docker compose version >/dev/null 2>&1 || need docker-compose docker-compose
   # Builds the programs as the tests do.
   cargo test --locked --no-run --test client --test manager --test relay
-  timeout --kill-after 60 900 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
+  timeout --kill-after 60 2400 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
 }
 
 # One journey of people on each layout that docs/operating/deploy.md describes.
 stage_journey() {
-  need_compiler
-  need_namespaces
+  need_object_store
   docker info >/dev/null 2>&1 || missing "a Docker engine"
   docker compose version >/dev/null 2>&1 || need docker-compose docker-compose
-  need ip iproute2
-  need jq jq
   need pgrep procps
   need systemd-nspawn systemd-container
   need debootstrap debootstrap debian-archive-keyring
@@ -306,6 +303,43 @@ stage_live_alerts() {
   unpack prometheus
   cargo build --locked --bin telegraph-manager
   deploy/monitoring/test-live.sh "${CARGO_TARGET_DIR:-target}/debug" "$tools/prometheus/usr/bin/prometheus"
+}
+
+need_object_store() {
+  need_compiler
+  need_namespaces
+  need ip iproute2
+  need age age
+  need curl curl
+  need jq jq
+  need openssl openssl
+  conda_tool minio 2025.01.20 minio-server
+}
+
+# Encrypted backups of a hosted service and of managers, in a MinIO that also fails.
+stage_object_store() {
+  need_object_store
+  need nft nftables
+  cargo build --locked --bins --example seats
+  timeout --kill-after 60 1500 deploy/kubernetes/tests/object-store.sh "${CARGO_TARGET_DIR:-target}/debug"
+}
+
+# The commands of deploy/kubernetes/README.md on one real node, and managers that return from MinIO.
+stage_kubernetes() {
+  need_object_store
+  [[ -f /sys/fs/cgroup/cpuset/tasks ]] || missing "control groups of version 1"
+  docker info >/dev/null 2>&1 || missing "a Docker engine"
+  need ctr containerd
+  need iptables iptables
+  [[ -x $tools/kubernetes/bin/kubelet ]] || micromamba create --quiet --yes --prefix "$tools/kubernetes" \
+    --channel conda-forge kubernetes-{server,node,client}=1.34 etcd coredns || missing "micromamba, to install Kubernetes"
+  unpack containernetworking-plugins
+  unpack prometheus
+  PATH=$tools/kubernetes/bin:$tools/prometheus/usr/bin:$PATH
+  cargo build --locked --bins --example seats
+  local programs=${CARGO_TARGET_DIR:-target}/debug
+  timeout --kill-after 60 3600 deploy/kubernetes/tests/kubernetes.sh "$programs" "$tools/containernetworking-plugins/usr/lib/cni"
+  timeout --kill-after 60 1500 deploy/kubernetes/tests/object-store.sh "$programs" managers
 }
 
 stage_rustdoc() {
@@ -390,10 +424,10 @@ deny() {
   done
 }
 
-# Takes a program from conda-forge in the given version, unless it is installed.
+# Takes a program from conda-forge in the given version, unless it is installed. A third argument names its package.
 conda_tool() {
   PATH=$PATH:$tools/$1/bin
-  command -v "$1" >/dev/null || micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "$1=$2" ||
+  command -v "$1" >/dev/null || micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "${3:-$1}=$2" ||
     missing "$1 $2, or micromamba to install it"
 }
 

@@ -1,0 +1,213 @@
+#!/usr/bin/env bash
+# Backups of plain processes in a real MinIO. `.ci/run object-store` installs what it needs.
+#
+#   deploy/kubernetes/tests/object-store.sh PROGRAMS [CASE...]
+#
+# The cases mostly wait for the next minute, so they run at once, each with its own network and store.
+# shellcheck source-path=SCRIPTDIR disable=SC2317 # The functions are called by their names.
+set -euo pipefail
+if [[ ! -x ${1:-}/examples/seats ]]; then
+  sed -n '2,6s/^# \?//p' "$0" >&2
+  exit 2
+fi
+source "$(dirname "$0")/common.sh"
+url=s3://backups/service
+
+# Starts a cluster of one node. Its certificate is in the default place.
+serve() {
+  [[ -d certs ]] || seats certs init
+  launch seats seats serve --no-auth "$@"
+  eventually call readyz
+}
+
+serve_with_uploads() { serve --backup-url "$url" --backup-every 1m "$@"; }
+call() { curl --silent --show-error --fail-with-body --max-time 30 --cacert certs/ca.pem "https://localhost:8000/$1" "${@:2}"; }
+holders() { call v1/queries --json '{"Holders": {"from": 0}}' | jq --raw-output '.value | join(" ")'; }
+metric() { call metrics | awk -v name="$1" '$1 == name { print $2 }'; }
+objects() { s3 backups | { grep -oP '<Key>\K[^<]*\.backup[^<]*' || true; }; }
+upload_problem() { seats status --json | jq --raw-output '.members[].observations[]' | grep -F '[-]upload'; }
+
+# Prints the index of the purchase. Takes a name, and options of curl.
+buy() { call v1/commands --json @- "${@:2}" <<<"{\"Buy\": {\"name\": \"$1\"}}" | grep -oP -- '-I\K\d+'; }
+
+case_large_backup() {
+  local index object
+  serve
+  buy alice
+  # These names are too long for a seat, but they stay in the log.
+  for _ in {1..30}; do buy "$(openssl rand -hex 450000)" >/dev/null; done
+  index=$(buy bob)
+  crash seats
+
+  echo "The network stalls within the upload, and the node is killed."
+  nft 'add table ip stall; add chain ip stall in { type filter hook input priority 0; }
+    add rule ip stall in tcp dport 9100 quota over 20 mbytes counter drop'
+  serve_with_uploads --backup-recipients "$recipient"
+  eventually says 'packets [1-9]' nft list table ip stall
+  crash seats
+  nft delete table ip stall
+  says '<UploadId>' s3 'backups?uploads='
+  says '^$' objects
+  refuses 'no backup' seats backups "$url"
+
+  echo "The next upload has several parts, and the age program opens it with either key."
+  age-keygen -o second.key
+  serve_with_uploads --backup-recipients "$recipient,$(age-keygen -y second.key)"
+  eventually backup_with seats "$url" "$index"
+  crash seats
+  object=$(backup_with seats "$url" "$index")
+  says '"[0-9a-f]{32}-[3-9]"' s3 "$object" --output object --dump-header -
+  says '^0$' grep -c alice object
+  age --decrypt --identity second.key --output plain.backup object
+  (($(stat --format %s plain.backup) > 20000000))
+  says '"alice","bob"' seats dump --backup plain.backup
+
+  echo "A restore needs the key and the store's CA, and no temporary directory."
+  rm -r data
+  refuses identity seats restore "$object"
+  refuses '[Cc]ertificate' env -u AWS_CA_BUNDLE seats restore "$object" --identity backup.key
+  TMPDIR=/nonexistent seats restore "$object" --identity backup.key
+  serve
+  says '^alice bob$' holders
+}
+
+# A write that waited for the store would take at least as long as a call of the store may.
+write_and_look() {
+  buy during --max-time 5 >last-index || touch write-failed
+  says '^1$' metric host_upload_failing && says "$1" upload_problem
+}
+
+# Takes the commands that break and repair the store, and the reason that `status` must give.
+outage() {
+  local before
+  serve_with_uploads
+  eventually says '^[1-9]' metric host_last_upload_timestamp_seconds
+  eventually says '^0$' metric host_upload_failing
+  "$1"
+  eventually write_and_look "$3"
+  [[ ! -e write-failed ]] || fail "a write was delayed or refused"
+  upload_problem
+  call readyz
+  before=$(metric host_last_upload_timestamp_seconds)
+  "$2"
+  eventually backup_with seats "$url" "$(<last-index)"
+  eventually says '^0$' metric host_upload_failing
+  eventually says '^$' upload_problem
+  [[ $(metric host_last_upload_timestamp_seconds) > $before ]]
+  says '^0$' grep -c "$AWS_SECRET_ACCESS_KEY" seats.log
+}
+
+freeze_store() { kill -STOP "$(<minio.pid)"; }
+thaw_store() { kill -CONT "$(<minio.pid)"; }
+end_store() { crash minio; }
+restart_store() { end_store; start_store; }
+change_password() { AWS_SECRET_ACCESS_KEY=another-password restart_store; }
+
+case_stopped_store() { outage freeze_store thaw_store .; }
+case_absent_store() { outage end_store start_store '[Cc]onnect'; }
+case_refusing_store() { outage change_password restart_store '403|Signature'; }
+
+case_retention() {
+  local old first
+  serve_with_uploads --backup-keep 1
+  eventually backup_with seats "$url" "$(buy alice)"
+  crash seats
+  old=$(backup_with seats "$url" 0)
+
+  echo "An empty installation with the same settings deletes only its own backups."
+  rm -r data
+  serve_with_uploads --backup-keep 1
+  eventually says '^[1-9]' metric host_last_upload_timestamp_seconds
+  first=s3://backups/$(objects | grep -vF "$(basename "${old%/*}")" | sed -n 1p)
+  eventually backup_with seats "$url" "$(buy bob)"
+  eventually says 'error: 404' s3 "$first" --head
+  says "$(basename "${first%/*}")" objects
+  s3 "$old" --output old.backup
+  says '\["alice"\]' seats dump --backup old.backup
+}
+
+# Sets `flags` to the settings of the manager that has this number.
+settings_of() {
+  flags=(--name "manager-$1" --data-dir "manager-$1" --bootstrap-expect 3 --max-round-trip 1s --advertise "127.0.0.$1"
+    --raft-listen "127.0.0.$1:7000" --rest-listen "127.0.0.$1:8000" --discovery-listen off --discovery-host=127.0.0.{1..3}
+    --ca certs/ca.pem --cert certs/manager.pem --key certs/manager.key
+    --backup-url "$url" --backup-recipients "$recipient" --backup-every 1m --wait-for-restore true)
+}
+
+manager() { telegraph-manager "${@:2}" --data-dir "manager-$1"; }
+person() { telegraph --profile "$1" --manager=127.0.0.{1,2,3} --ca certs/ca.pem --password-file password --timeout 120 "${@:2}"; }
+accounts() { manager "$1" account list | awk 'NR > 1 { print $1 }' | xargs; }
+
+start_managers() {
+  local number
+  for number; do
+    settings_of "$number"
+    launch "manager-$number" telegraph-manager serve "${flags[@]}"
+  done
+}
+
+case_managers() {
+  local number name index object
+  telegraph-manager certs init --dir certs
+  (umask 077; openssl rand -hex 16 >password)
+  start_managers 1 2 3
+  for number in 1 2 3; do eventually manager "$number" health; done
+  for name in alice bob; do person "$name" register "$name" >/dev/null; done
+  index=$(manager 1 status --json | jq '[.. | .applied_index? // .applied? | numbers] | max')
+  ((index > 0))
+  eventually backup_with telegraph-manager "$url" "$index"
+
+  echo "All managers lose their data, and wait."
+  crash manager-{1,2,3}
+  rm -r manager-{1,2,3}
+  start_managers 1 2 3
+  for number in 1 2 3; do eventually says 'holds backups' manager "$number" health; done
+
+  echo "One is restored, and the others join it."
+  crash manager-1
+  rm -r manager-1
+  object=$(telegraph-manager backups "$url" | awk 'END { print $NF }')
+  settings_of 1
+  refuses identity telegraph-manager restore "$object" "${flags[@]}"
+  telegraph-manager restore "$object" --identity backup.key "${flags[@]}"
+  start_managers 1
+  eventually says 'voters +3' manager 1 status
+  for name in alice bob; do person "$name" login; done
+  person carol register carol >/dev/null
+  for number in 1 2 3; do eventually says '^alice bob carol$' accounts "$number"; done
+}
+
+# One case is the first process of its namespaces. All others end with it.
+if (($$ == 1)); then
+  cd
+  trap 'exit 130' INT TERM
+  trap '(($? == 0)) || { echo "The last command was: $BASH_COMMAND"; rm -f openssl.log; tail -n 12 ./*.log; }' EXIT
+  export SEATS_BOOTSTRAP_EXPECT=1 SEATS_NAME=node SEATS_ADVERTISE=127.0.0.1
+  ip link set lo up
+  create_store 127.0.0.1
+  age-keygen -o backup.key
+  recipient=$(age-keygen -y backup.key)
+  "case_$2"
+  exit
+fi
+
+programs=$(realpath "$1") cases=("${@:2}") work=$(mktemp -d) status=0
+trap 'jobs -pr | xargs --no-run-if-empty kill -KILL; wait; rm -rf "$work"' EXIT
+((${#cases[@]})) || mapfile -t cases < <(compgen -A function case_ | cut -d _ -f 2-)
+declare -A process
+for name in "${cases[@]}"; do
+  mkdir "$work/$name"
+  env -i "PATH=$programs:$programs/examples:$PATH" "HOME=$work/$name" \
+    unshare --net --pid --kill-child --mount-proc "$0" "$programs" "$name" &>"$work/$name.log" &
+  process[$name]=$!
+done
+for name in "${cases[@]}"; do
+  if wait "${process[$name]}"; then
+    echo "passed  $SECONDS s  $name"
+  else
+    cat "$work/$name.log"
+    echo "FAILED  $SECONDS s  $name"
+    status=1
+  fi
+done
+exit "$status"
