@@ -158,9 +158,15 @@ backups() (
 # Deletes the data of managers that have ended on this host: `delete_data manager-4 manager-5`. Docker
 # keeps ended containers, which hold their volumes.
 delete_data() {
-  docker ps --all --quiet --filter "$of_stack" --filter status=exited | xargs --no-run-if-empty docker rm --force >/dev/null
+  wait_until "the ended containers to go" remove_ended
   docker volume rm "${@/#/${stack}_}" >/dev/null ||
     refuse "a volume that is missing here may be on another host, with its data. deploy/data.sh restores on all hosts"
+}
+
+# Fails while Swarm is removing one of them itself.
+remove_ended() {
+  docker ps --all --quiet --filter "$of_stack" --filter status=exited --filter status=removing |
+    xargs --no-run-if-empty docker rm --force
 }
 
 # Runs a command of telegraph-manager with the settings and the volume of a manager that was stopped,
