@@ -91,7 +91,10 @@ impl Program {
 }
 
 fn with_backup_dir(backups: clap::Command) -> clap::Command {
-    backups.mut_arg(BACKUPS_PATH, |path| path.env("TELEGRAPH_BACKUP_DIR"))
+    let names = ["TELEGRAPH_BACKUP_DIR", "TELEGRAPH_BACKUP_URL"];
+    let set =
+        names.into_iter().find(|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()));
+    backups.mut_arg(BACKUPS_PATH, |path| path.env(set.unwrap_or(names[0])))
 }
 
 fn with_recipients(backup: clap::Command) -> clap::Command {

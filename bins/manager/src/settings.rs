@@ -210,6 +210,7 @@ pub(crate) struct Settings {
     /// Encrypt all backups to these public keys from `age-keygen`, separated by commas.
     #[arg(long, env = "TELEGRAPH_BACKUP_RECIPIENTS", value_name = "PUBLIC_KEYS")]
     #[arg(value_delimiter = ',')]
+    #[serde(deserialize_with = "crate::settings::flags::one_or_many")]
     pub(crate) backup_recipients: Vec<String>,
     /// Time between scheduled backups, at least 1m [default: 1d].
     #[arg(long, env = "TELEGRAPH_BACKUP_EVERY", value_name = "TIME")]
@@ -249,10 +250,11 @@ impl Settings {
     }
 
     /// Returns these settings, with missing ones taken from `other`.
-    pub(crate) fn or(self, other: Self) -> Self {
+    pub(crate) fn or(mut self, other: Self) -> Self {
         fn or<T>(first: Vec<T>, second: Vec<T>) -> Vec<T> {
             if first.is_empty() { second } else { first }
         }
+        self.drop_empty_backup_settings();
         Self {
             name: self.name.or(other.name),
             bootstrap_expect: self.bootstrap_expect.or(other.bootstrap_expect),

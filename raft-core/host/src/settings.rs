@@ -97,7 +97,8 @@ pub(crate) struct Credentials {
 impl Credentials {
     /// Reads the credentials of the program `name`.
     pub(crate) fn read(&self, name: &str, server_name: Option<&str>) -> Result<Tls, WrongSettings> {
-        Tls::from_files(&self.ca, &self.cert, &self.key, server_name.unwrap_or(name)).map_err(|error| {
+        let server_name = server_name.unwrap_or(name);
+        Tls::from_files(&self.ca, &self.cert, &self.key, server_name).map_err(|error| {
             WrongSettings(format!(
                 "failed to read the TLS files: {error}. Create them with `{name} certs init`, or \
                  name them with --ca, --cert and --key"

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use raft_core_ops::cli::output::warning;
 use raft_core_ops::commands::particulars::{Destination, NewNode, Target};
 use raft_core_ops::program::Program;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
@@ -66,9 +67,13 @@ impl Target for SocketArgs {
     }
 
     fn recipients(&self) -> anyhow::Result<Vec<String>> {
+        let Some(file) = &self.config else { return Ok(Vec::new()) };
         // With --data-dir, the file need not exist.
-        let file = self.config.as_deref().filter(|file| file.exists());
-        Ok(file.map(recipients_in).transpose()?.unwrap_or_default())
+        if self.data_dir.is_some() && !file.exists() {
+            warning(&format!("{} is missing, so the backup is not encrypted", file.display()));
+            return Ok(Vec::new());
+        }
+        Ok(recipients_in(file)?)
     }
 }
 

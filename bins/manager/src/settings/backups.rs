@@ -9,6 +9,12 @@ use crate::settings::Settings;
 use crate::settings::flags::DurationFlag;
 
 impl Settings {
+    /// Compose passes a variable that is not set as an empty one, which must not override the file.
+    pub(super) fn drop_empty_backup_settings(&mut self) {
+        self.backup_url.take_if(|it| it.trim().is_empty());
+        self.backup_recipients.retain(|it| !it.trim().is_empty());
+    }
+
     pub(super) fn schedule(&self, directory: PathBuf) -> BackupSchedule {
         let every = self.backup_every.map_or(Duration::from_hours(24), |DurationFlag(time)| time);
         BackupSchedule { directory, every, keep: self.backup_keep.unwrap_or(7) }

@@ -67,7 +67,7 @@ pub(crate) fn recipients_in(path: &Path) -> Result<Vec<String>, SettingsError> {
     #[derive(Deserialize)]
     #[serde(rename_all = "kebab-case")]
     struct Encryption {
-        #[serde(default)]
+        #[serde(default, deserialize_with = "crate::settings::flags::one_or_many")]
         backup_recipients: Vec<String>,
     }
     Ok(read_toml::<Encryption>(path)?.backup_recipients)

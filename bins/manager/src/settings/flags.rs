@@ -102,6 +102,20 @@ macro_rules! from_string {
 }
 from_string!(ClusterFlag, DiscoveryListen, DurationFlag, MemberFlag, OwnNetworkFlag);
 
+/// Reads a list of texts, or a single one.
+pub(crate) fn one_or_many<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged, expecting = "expected a text, or a list of texts")]
+    enum Texts {
+        One(String),
+        Many(Vec<String>),
+    }
+    Ok(match Texts::deserialize(from)? {
+        Texts::One(text) => vec![text],
+        Texts::Many(texts) => texts,
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -227,7 +227,8 @@ impl Sender {
 
 /// Returns `true` if one of the chosen conversations wants attention, and is not muted.
 pub(super) async fn has_unread(online: &Online, is_chosen: impl Fn(&str) -> bool) -> bool {
-    let all = online.conversations().await.unwrap_or_default();
+    // A needless notification does less harm than a missing one.
+    let Ok(all) = online.conversations().await else { return true };
     let mut audible = all.iter().filter(|it| !it.muted && is_chosen(it.whom()));
     audible.any(|it| it.is_request() || (it.is_accepted() && it.unread > 0))
 }

@@ -104,6 +104,7 @@ impl Archive {
     /// Does the next thing that the store needs, and returns the time until the next round.
     async fn round(&self, node: &Node, report: Report<'_>) -> Result<Duration> {
         let store = Store::open(&self.schedule.directory)?;
+        let _lock = store.lock()?;
         let inventory = Inventory(store.list().await?);
         self.findings().has_backups = Some(inventory.0.keys().any(|it| is_backup(it.as_ref())));
         if !has_cluster(node) {
@@ -111,18 +112,18 @@ impl Archive {
         }
         let period = unix_ms() / self.period_ms();
         let history = inventory.history_of(&marks(node));
-        let mut own = inventory.backups();
-        // One from a later period was made while a clock was ahead.
-        own.retain(|it| {
-            history == Some(&it.history) && it.time_unix_ms / self.period_ms() <= period
-        });
-        self.findings().newest_unix_ms = own.iter().map(|it| it.time_unix_ms).max();
+        let newest = history.and_then(|it| inventory.newest(it, (period + 1) * self.period_ms()));
+        self.findings().newest_unix_ms = newest;
+        let covered = newest.map(|time| time / self.period_ms());
         if let Some(history) = history {
             mark(&store, &inventory, history, node).await?;
-            if own.iter().any(|it| it.time_unix_ms / self.period_ms() == period) {
-                self.findings().due_since = None;
-                self.prune(&store, &inventory, history, period).await?;
-                return Ok(self.schedule.every);
+            if let Some(covered) = covered {
+                let pruned = self.prune(&store, &inventory, history, covered).await;
+                // A store that refuses to delete still gets the next backup.
+                if covered == period {
+                    self.findings().due_since = None;
+                    return pruned.and(Ok(self.schedule.every));
+                }
             }
         }
         let waited = self.findings().due_since.get_or_insert_with(Instant::now).elapsed();
@@ -185,7 +186,7 @@ impl Archive {
         renew_snapshot(node, &made, self.started_unix_ms).await.map_err(anyhow::Error::msg)
     }
 
-    /// Call it only while the store has a backup of this `period`, which it keeps.
+    /// Deletes what newer, complete backups have replaced. Those of `period` stay in any case.
     async fn prune(
         &self,
         store: &Store,

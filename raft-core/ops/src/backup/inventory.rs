@@ -57,7 +57,7 @@ impl std::fmt::Display for BackupName {
     }
 }
 
-fn is_mark(text: &str) -> bool {
+pub(super) fn is_mark(text: &str) -> bool {
     hex::decode(text).is_ok_and(|bytes| bytes.len() == MARK_BYTES)
 }
 
@@ -92,6 +92,13 @@ impl Inventory {
         let direct =
             self.0.iter().filter(|(name, size)| name.matches('/').count() == 1 && **size > 0);
         direct.filter_map(|(name, _)| BackupName::parse(name)).collect()
+    }
+
+    /// Returns the time of the newest data in a history. A backup from `end_unix_ms` on was made
+    /// while a clock was ahead. When its time comes, it counts only if nothing was written since.
+    pub(crate) fn newest(&self, history: &str, end_unix_ms: u64) -> Option<u64> {
+        let own = self.backups().into_iter().filter(|it| it.history == history);
+        own.map(|it| it.time_unix_ms).rfind(|time| *time < end_unix_ms)
     }
 
     /// Returns the backups of a history that are older than those of `keep` periods. Duplicates
@@ -145,6 +152,12 @@ mod tests {
             let surplus = inventory().surplus(OURS, 86_400_000, keep);
             assert_eq!(Vec::from_iter(surplus.iter().map(|it| it.last.index)), expected);
         }
+    }
+
+    #[test]
+    fn old_data_with_a_late_date_is_never_the_newest() {
+        let newest = inventory().newest(OURS, u64::MAX).unwrap();
+        assert_eq!(utc(newest).format(TIME_FORMAT).to_string(), "20270102T060000Z");
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
+use raft_core::offline::error::OfflineError;
 use tempfile::{NamedTempFile, TempPath};
 use tokio::task::spawn_blocking;
 
@@ -37,6 +38,11 @@ impl IdentityFlag {
     }
 }
 
+/// An error that says nothing about the backup.
+#[derive(Debug, thiserror::Error)]
+#[error("failed to make a temporary copy in {}", .0.display())]
+pub(crate) struct NoRoom(PathBuf);
+
 /// A plain backup in a file that can be read repeatedly.
 pub(crate) struct PlainFile {
     pub(crate) path: PathBuf,
@@ -57,8 +63,7 @@ impl PlainFile {
         let mut name = None;
         let mut copy = if Path::new(OPEN_FILES).is_dir() {
             let directory = near.ancestors().find(|it| it.is_dir()).unwrap_or(Path::new("."));
-            tempfile::tempfile_in(directory)
-                .with_context(|| format!("failed to make a copy in {}", directory.display()))?
+            tempfile::tempfile_in(directory).with_context(|| NoRoom(near.into()))?
         } else {
             let (file, path) = NamedTempFile::new()?.into_parts();
             name = Some(path);
@@ -66,7 +71,15 @@ impl PlainFile {
         };
         let unnamed = Path::new(OPEN_FILES).join(copy.as_raw_fd().to_string());
         let path = name.as_deref().map_or(unnamed, Into::into);
-        let copy = spawn_blocking(move || input.copy(identity, &mut copy).and(Ok(copy))).await??;
+        let copied = spawn_blocking(move || input.copy(identity, &mut copy).and(Ok(copy))).await?;
+        let copy = copied.map_err(|error| match error.downcast_ref() {
+            Some(OfflineError::Io { source, .. })
+                if source.kind() == io::ErrorKind::StorageFull =>
+            {
+                error.context(NoRoom(near.into()))
+            }
+            _ => error,
+        })?;
         Ok(PlainFile { path, _copy: Some(copy), _name: name })
     }
 }

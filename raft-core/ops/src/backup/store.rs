@@ -1,6 +1,7 @@
 //! A place that holds backups under names: a directory, or a prefix in a bucket.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
@@ -10,6 +11,7 @@ use tokio::task::spawn_blocking;
 
 #[cfg(feature = "s3")]
 use crate::backup::bucket::Bucket;
+use crate::backup::inventory::is_mark;
 use crate::backup::location::files_below;
 use crate::backup::{encryption, output};
 
@@ -36,6 +38,18 @@ pub(super) fn bucket_of(url: &Path) -> Result<&str> {
         .context("expected s3://BUCKET/PREFIX; a server belongs in AWS_ENDPOINT_URL")
 }
 
+/// Other subdirectories may be unreadable.
+fn files_of_histories(directory: &Path) -> Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for entry in directory.read_dir()? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() && entry.file_name().to_str().is_some_and(is_mark) {
+            files.extend(files_below(&entry.path())?);
+        }
+    }
+    Ok(files)
+}
+
 impl Store {
     /// Blocks while it reads credentials.
     pub(crate) fn open(location: &Path) -> Result<Store> {
@@ -51,11 +65,26 @@ impl Store {
         Ok(Store::Local(location.into()))
     }
 
-    /// Returns the size of everything below the location, by relative name. May block.
+    /// Creates a directory, and keeps other nodes that share it out while the result lives. Blocks.
+    pub(crate) fn lock(&self) -> Result<Option<File>> {
+        match self {
+            Store::Local(directory) => {
+                RealDisk.create_dir(directory)?;
+                let lock =
+                    File::options().append(true).create(true).open(directory.join(".lock"))?;
+                // A file system without locks must still get its backups.
+                Ok(lock.lock().is_ok().then_some(lock))
+            }
+            #[cfg(feature = "s3")]
+            Store::Bucket(_) => Ok(None),
+        }
+    }
+
+    /// Returns the size of all that may belong to a history, by relative name. May block.
     pub(crate) async fn list(&self) -> Result<BTreeMap<String, u64>> {
         match self {
             Store::Local(directory) => {
-                let sized = files_below(directory)?.into_iter().filter_map(|file| {
+                let sized = files_of_histories(directory)?.into_iter().filter_map(|file| {
                     let name = file.strip_prefix(directory).ok()?.to_str()?;
                     Some((name.to_owned(), file.metadata().ok()?.len()))
                 });

@@ -17,7 +17,7 @@ use crate::backup::encryption::Recipients;
 use crate::backup::output::Output;
 use crate::backup::request::{Extent, back_up, back_up_stopped};
 use crate::backup::store::is_url;
-use crate::cli::output::result;
+use crate::cli::output::{result, warning};
 use crate::commands::particulars::{Particulars, Target};
 
 /// Time between two lines of progress.
@@ -62,13 +62,15 @@ impl FromStr for BytesFlag {
 
 impl<T: Target> BackupArgs<T> {
     pub(super) async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
-        let &Particulars { program, warn_of_backup: warn, .. } = of;
+        let &Particulars { program, warn_of_backup, .. } = of;
         let Self { file, backup_recipients, target, limit, whole_log, before, snapshot } = self;
         ensure!(!is_url(&file), "only `serve --backup-url` uploads; name a file, or - for a pipe");
-        let keys =
-            if backup_recipients.is_empty() { target.recipients()? } else { backup_recipients };
+        let is_given = backup_recipients.iter().any(|it| !it.trim().is_empty());
+        let keys = if is_given { backup_recipients } else { target.recipients()? };
         let recipients = Recipients::parse(&keys).context("--backup-recipients")?;
         let to = Output { file, recipients };
+        // An application's own log may go to standard output.
+        let warn = if to.is_standard() { warning } else { warn_of_backup };
         let extent = match (whole_log, snapshot) {
             (true, _) => Extent::WholeLog,
             (_, true) => Extent::NewSnapshot,

@@ -1,11 +1,13 @@
 //! `backups`: the list from which an operator chooses what to restore.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::env::temp_dir;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::UNIX_EPOCH;
 
 use anyhow::{Context as _, Result, ensure};
+use rustix::fs::{Access, access};
 use serde_json::{Value, json};
 use telegraph_proto::diagnosis::with_causes;
 
@@ -13,7 +15,7 @@ use crate::backup::catalogue::{Backup, Content, installations};
 use crate::backup::encryption::Identity;
 use crate::backup::inventory::BackupName;
 use crate::backup::location::{backups_below, is_backup};
-use crate::backup::source::{PlainFile, is_encrypted_file};
+use crate::backup::source::{NoRoom, PlainFile, is_encrypted_file};
 use crate::backup::store::{Store, is_url};
 use crate::cli::output::{result, warning};
 use crate::clock::utc;
@@ -46,8 +48,9 @@ pub(super) async fn list(
             rows.push(unopened(file, *bytes));
             continue;
         }
-        let plain = PlainFile::of(file, identity.clone(), &std::env::temp_dir()).await;
+        let plain = PlainFile::of(file, identity.clone(), &room_for_copy(file)).await;
         match plain.and_then(|plain| Backup::read(&plain.path, of.content)) {
+            Err(error) if error.is::<NoRoom>() => return Err(error.context("set TMPDIR")),
             Ok(backup) => intact.push(backup.named(file)),
             Err(error) => {
                 let file = file.to_string_lossy();
@@ -69,6 +72,12 @@ pub(super) async fn list(
     rows.sort_by_key(|it| it.time_unix_ms);
     rows.iter().for_each(|row| result(as_json, &row.json, &row.text));
     Ok(if rows.len() == files.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Returns a writable directory, also in a container that has no `/tmp`.
+fn room_for_copy(original: &Path) -> PathBuf {
+    let candidates = [temp_dir(), original.with_file_name("."), "/dev/shm".into()];
+    candidates.into_iter().find(|it| access(it, Access::WRITE_OK).is_ok()).unwrap_or_else(temp_dir)
 }
 
 /// Returns the backups at a path or URL, with their sizes.
@@ -120,7 +129,7 @@ fn unopened(file: &Path, bytes: u64) -> Row {
         known => utc(known).format("%FT%TZ").to_string(),
     };
     let kind = if is_encrypted { "encrypted" } else { "not encrypted" };
-    let text = format!("stored   {time}  {origin}{bytes} bytes, {kind}  {shown}");
+    let text = format!("stored   {time}  {origin}{bytes} bytes, {kind}, not verified  {shown}");
     Row { time_unix_ms, json, text }
 }
 

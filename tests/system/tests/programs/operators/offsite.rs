@@ -102,6 +102,21 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
     });
 }
 
+#[test]
+fn an_empty_variable_does_not_turn_off_the_encryption_in_the_file_of_settings() {
+    with_both(|site| {
+        fs::write(site.path("own.toml"), format!("backup-recipients = '{PUBLIC}'")).unwrap();
+        let command = |line: &str| {
+            let mut command = site.command(&format!("{line} --config own.toml"));
+            command.env(site.variable("BACKUP_RECIPIENTS"), "");
+            command
+        };
+        let _node = site.start(0, command(&format!("serve {} --backup-dir b", site.alone(0, 1))));
+        site.comes_to("backups b", 0, ".backup.age");
+        assert!(command("backup -").output().unwrap().stdout.starts_with(b"age-encryption.org"));
+    });
+}
+
 fn uploading(site: &Site, port: u16, flags: &str) -> Command {
     let mut serve =
         site.command(&format!("serve {} --backup-url s3://b/p {flags}", site.alone(0, 1)));
