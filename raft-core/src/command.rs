@@ -19,6 +19,7 @@ pub use crate::types::applied_command::AppliedCommand;
 #[doc(hidden)]
 pub mod support {
     pub use crate::consensus::apply::recovery::applied_in;
+    pub use crate::node::program::checksum as program_checksum;
     pub use crate::runtime::applying::outside_apply;
     pub use crate::typed::adapter::types_of;
     pub use crate::typed::queries::answer_with;

@@ -32,7 +32,7 @@ mod monitor;
 mod operations;
 mod own_address;
 mod parts;
-mod program;
+pub(crate) mod program;
 mod promises;
 mod proposals;
 mod reads;

@@ -21,7 +21,7 @@ use crate::gateway::{self, Additions};
 use crate::inspection::{Inspector, Lines, inspector, proposals};
 use crate::sample::Samples;
 use crate::service::{Service, backup_content};
-use crate::settings::switches::TABLE_CACHE_BYTES;
+use crate::settings::switches::{Switch, TABLE_BUFFER_BYTES, TABLE_CACHE_BYTES};
 use crate::tokens::SCOPES;
 
 type Routes<S> = Box<dyn Fn(<S as Service>::Node, &ArgMatches) -> Router + Send + Sync>;
@@ -111,10 +111,9 @@ impl<S: Service> Application for Parts<S> {
         flags: &'a ArgMatches,
     ) -> BoxFuture<'a, Result<Started<'a>, StartError>> {
         let builder = self.configure.iter().fold(builder, |builder, edit| edit(builder, flags));
-        let starting = match TABLE_CACHE_BYTES.size(flags) {
-            Some(bytes) => S::start_with_cache(builder, bytes.try_into().unwrap_or(usize::MAX)),
-            None => S::start(builder),
-        };
+        let size = |flag: Switch| flag.size(flags).map(|it| it.try_into().unwrap_or(usize::MAX));
+        let starting =
+            S::start_with_memory(builder, size(TABLE_CACHE_BYTES), size(TABLE_BUFFER_BYTES));
         Box::pin(async move {
             let typed = starting.await?;
             Ok(Started {

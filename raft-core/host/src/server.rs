@@ -37,8 +37,11 @@ use crate::settings::{Settings, WrongSettings, require};
 use crate::tokens::Tokens;
 use crate::{key_limits, logging};
 
-/// Maximum time for the requests in progress at a shutdown, and again for the node to stop.
+/// Maximum time for the requests in progress at a shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Maximum time for the node to stop, in which tables flush their write buffer.
+const NODE_STOP_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// What lasts for the whole process, also if the node has to rejoin.
 struct Process<'a> {
@@ -231,7 +234,7 @@ impl Server {
             self.http.abort();
         }
         self.tasks.abort_all();
-        self.replica.node.shutdown_within(STOP_TIMEOUT).await
+        self.replica.node.shutdown_within(NODE_STOP_TIMEOUT).await
     }
 }
 

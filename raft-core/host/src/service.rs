@@ -44,11 +44,12 @@ pub trait Service: 'static {
     /// Starts a member that answers queries.
     fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Self::Node, StartError>>;
 
-    /// Works like `start`, and sets the cache of the tables if there are any.
+    /// Works like `start`, and sets the memory of the tables if there are any.
     #[doc(hidden)]
-    fn start_with_cache(
+    fn start_with_memory(
         builder: NodeBuilder,
-        _bytes: usize,
+        _cache_bytes: Option<usize>,
+        _buffer_bytes: Option<usize>,
     ) -> BoxFuture<'static, Result<Self::Node, StartError>> {
         Self::start(builder)
     }
@@ -116,11 +117,19 @@ impl<M: RedbQueries<Query: Serialize>> Service for OnDisk<M> {
         Box::pin(Store::new().with_queries().start(builder))
     }
 
-    fn start_with_cache(
+    fn start_with_memory(
         builder: NodeBuilder,
-        bytes: usize,
+        cache_bytes: Option<usize>,
+        buffer_bytes: Option<usize>,
     ) -> BoxFuture<'static, Result<RedbNode<M>, StartError>> {
-        Box::pin(Store::new().with_queries().cache_bytes(bytes).start(builder))
+        let mut store = Store::new().with_queries();
+        if let Some(bytes) = cache_bytes {
+            store = store.cache_bytes(bytes);
+        }
+        if let Some(bytes) = buffer_bytes {
+            store = store.write_buffer_bytes(bytes);
+        }
+        Box::pin(store.start(builder))
     }
 
     fn dump(node: &RedbNode<M>, table: Option<&str>, to: &mut dyn Write) -> anyhow::Result<()> {

@@ -102,3 +102,27 @@ impl Key for TableKey {
         COMPARE.get().map_or_else(|| <&[u8]>::separator(left, right), |_| left.into())
     }
 }
+
+/// A key in the order of its table. Every use must be within [`comparing`].
+#[derive(Clone)]
+pub(crate) struct SortedKey(pub(crate) Box<[u8]>);
+
+impl Ord for SortedKey {
+    fn cmp(&self, other: &SortedKey) -> Ordering {
+        TableKey::compare(&self.0, &other.0)
+    }
+}
+
+impl PartialOrd for SortedKey {
+    fn partial_cmp(&self, other: &SortedKey) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for SortedKey {
+    fn eq(&self, other: &SortedKey) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for SortedKey {}

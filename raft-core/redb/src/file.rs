@@ -1,55 +1,41 @@
-//! The redb file: the numbered tables, the engine's `records`, and a table `about` them.
+//! Opens the tables of a redb file, and begins and commits their transactions.
 
 use std::error::Error as _;
 use std::io;
+use std::ops::Bound::Unbounded;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::thread::JoinHandle;
 
 use raft_core::Position;
-use raft_core::command::codec;
 use raft_core::command::schema::Schema;
 use raft_core::error::MachineError;
 use raft_core::state_machine::Records;
-use redb::{
-    Database, Durability, ReadableDatabase as _, ReadableTable, TableDefinition, TableHandle as _,
-    WriteTransaction,
-};
+use raft_core_disk::Disk;
+use redb::{Database, Durability, ReadTransaction, ReadableDatabase as _, WriteTransaction};
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
+use crate::access::Access;
 use crate::binding::{RowType, bind};
+use crate::buffer::{Buffer, Flushed};
+use crate::comparison::comparing;
 use crate::journal::TableSum;
-use crate::transaction::{
-    Access, End, PAGE_BYTES, Raw, Scan, Transaction, cause, failed, name, raw,
+use crate::layout::{
+    ABOUT, End, Head, PAGE_BYTES, RECORDS, SCHEMA, UNSYNCED_BYTES, about, cause, conclude, failed,
+    keep_tables, put_about, read_head, remove_about,
 };
+use crate::transaction::{Transaction, unbound};
+use crate::verification::{SEAL, Seal, verify_table};
 
-const RECORDS: TableDefinition<'_, Raw, Raw> = raw("records");
-const ABOUT: TableDefinition<'_, Raw, Raw> = raw("about");
+/// What a change adds to the replay of a buffer besides its key and row, in bytes.
+const CHANGE_BYTES: usize = 64;
 
-/// Key of the [`Head`]. A new layout of the file takes another one, so that the builds on both
-/// sides of the change fill the file again.
-const HEAD: &[u8] = b"head 1";
-
-/// Key of the [`Head`] in strict mode.
-const STRICT_HEAD: &[u8] = b"head 2";
-
-/// Key of the description of the types that wrote the rows.
-const SCHEMA: &[u8] = b"schema";
-
-/// Size of the changes after which a commit is synced, in bytes. It bounds the work after a kill,
-/// and the replaced pages that redb can neither reuse nor forget before a sync.
-const UNSYNCED_BYTES: usize = 64 << 20;
+/// The flush decodes keys to compare them, however deeply they are nested.
+const FLUSH_STACK_BYTES: usize = 16 << 20;
 
 /// Key and value of each record.
 pub(crate) type AllRecords = Vec<(Vec<u8>, Vec<u8>)>;
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Head {
-    /// Position of the last command.
-    pub(crate) position: Position,
-    /// Number of the table in each field.
-    pub(crate) tables: Vec<u32>,
-}
 
 /// The tables as one transaction sees them.
 pub(crate) struct View {
@@ -58,13 +44,26 @@ pub(crate) struct View {
 }
 
 impl View {
+    fn new(head: Head, is_strict: bool, access: Access) -> View {
+        View { transaction: Transaction::new(access, is_strict), head }
+    }
+
+    pub(crate) fn of(open: ReadTransaction) -> Result<View, MachineError> {
+        let (head, is_strict) = read_head(&open.open_table(ABOUT).map_err(failed)?)?;
+        Ok(View::new(head, is_strict, Access::Read(open.into())))
+    }
+
     pub(crate) fn tables<S: DeserializeOwned>(&self) -> Result<S, MachineError> {
         bind(Arc::downgrade(&self.transaction), &self.head.tables)
     }
 }
 
 pub(crate) struct File {
-    database: Database,
+    buffer: Option<Arc<Buffer>>,
+    flushing: Option<JoinHandle<bool>>,
+    database: Arc<Database>,
+    /// Name of the state machine's type.
+    machine: &'static str,
     schema: Schema,
     pub(crate) row_types: Arc<[RowType]>,
     /// Whether even empty tables are in strict mode.
@@ -78,15 +77,27 @@ pub(crate) struct File {
 }
 
 impl File {
-    /// Reads all of a database.
+    /// Reads all rows of a database.
     pub(crate) fn open(
         database: Database,
+        machine: &'static str,
         schema: Schema,
         row_types: Arc<[RowType]>,
         begins_strict: bool,
     ) -> Result<File, MachineError> {
         let (fits, unsynced_bytes, sums) = (true.into(), 0.into(), Mutex::default());
-        let file = File { database, schema, row_types, begins_strict, sums, fits, unsynced_bytes };
+        let file = File {
+            buffer: None,
+            flushing: None,
+            database: database.into(),
+            machine,
+            schema,
+            row_types,
+            begins_strict,
+            sums,
+            fits,
+            unsynced_bytes,
+        };
         if let Err(error) = file.check() {
             if error.source().is_some_and(|source| source.is::<io::Error>()) {
                 return Err(error);
@@ -101,21 +112,33 @@ impl File {
         } else {
             let open = file.database.begin_write().map_err(failed)?;
             file.describe(&open)?;
+            remove_about(&open, SEAL)?;
             open.commit().map_err(failed)?;
         }
         Ok(file)
     }
 
-    pub(crate) fn records(&self) -> Result<AllRecords, MachineError> {
-        if !self.fits.load(Ordering::Acquire) {
-            return Ok(Vec::new());
+    /// Puts a write buffer before the tables. `path` is the database's.
+    pub(crate) fn start_buffer(
+        &mut self,
+        disk: Arc<dyn Disk>,
+        path: &Path,
+        bytes: usize,
+    ) -> Result<(), MachineError> {
+        let buffer = Arc::new(Buffer::new(Arc::clone(&self.database), disk, path, bytes)?);
+        if self.fits.load(Ordering::Acquire) {
+            buffer.reload()?;
         }
-        let open = self.database.begin_read().map_err(failed)?;
-        let records = open.open_table(RECORDS).map_err(failed)?;
-        let all = records.iter().map_err(failed)?;
-        all.map(|record| record.map(|(key, value)| (key.value().to_vec(), value.value().to_vec())))
-            .collect::<Result<_, _>>()
-            .map_err(failed)
+        self.buffer = Some(Arc::clone(&buffer));
+        let thread =
+            std::thread::Builder::new().name("tables-flush".into()).stack_size(FLUSH_STACK_BYTES);
+        self.flushing = Some(thread.spawn(move || buffer.run())?);
+        Ok(())
+    }
+
+    pub(crate) fn records(&self) -> Result<AllRecords, MachineError> {
+        let View { transaction, .. } = self.read()?;
+        transaction.access().scan(RECORDS, &[Unbounded, Unbounded], End::Front, |all| all.collect())
     }
 
     /// Returns the state of the last commit.
@@ -123,9 +146,12 @@ impl File {
         if !self.fits.load(Ordering::Acquire) {
             return Ok(self.empty_view(Access::Empty));
         }
-        let open = self.database.begin_read().map_err(failed)?;
-        let (head, is_strict) = read_head(&open.open_table(ABOUT).map_err(failed)?)?;
-        Ok(View { transaction: Transaction::new(Access::Read(Box::new(open)), is_strict), head })
+        match self.buffer.as_ref().and_then(|it| it.stack()) {
+            Some(stack) => {
+                Ok(View::new(stack.top.head.clone(), stack.is_strict, Access::BufferedRead(stack)))
+            }
+            None => View::of(self.database.begin_read().map_err(failed)?),
+        }
     }
 
     /// Begins a change, which [`File::commit`] ends.
@@ -133,26 +159,60 @@ impl File {
         if !self.fits.load(Ordering::Acquire) {
             self.replace(&[], |_| Ok(()))?;
         }
-        let open = self.database.begin_write().map_err(failed)?;
-        let (head, is_strict) = read_head(&open.open_table(ABOUT).map_err(failed)?)?;
-        let transaction = Transaction::new(Access::Write(Box::new(Mutex::new(open))), is_strict);
-        transaction.journal().tables = self.sums().clone();
-        Ok(View { transaction, head })
+        let view = if let Some(buffer) = self.buffer.clone() {
+            let stack = buffer.stack().ok_or_else(unbound)?;
+            let spill_bytes = buffer.spill_bytes(&stack.top);
+            View::new(
+                stack.top.head.clone(),
+                stack.is_strict,
+                Access::BufferedWrite { stack, buffer, spill_bytes },
+            )
+        } else {
+            let open = self.database.begin_write().map_err(failed)?;
+            let (head, is_strict) = read_head(&open.open_table(ABOUT).map_err(failed)?)?;
+            View::new(head, is_strict, Access::Write(open.into()))
+        };
+        view.transaction.journal().tables = self.sums().clone();
+        Ok(view)
     }
 
-    /// Commits rows and records together. The log has the commands, so few commits are synced.
-    pub(crate) fn commit(&self, view: View, records: &Records) -> Result<(), MachineError> {
-        let (is_strict, mut sums) = (view.transaction.is_strict(), Vec::new());
-        std::mem::swap(&mut sums, &mut view.transaction.journal().tables);
-        sums.sort_by_key(|sum| view.head.tables.iter().position(|number| *number == sum.number));
-        let (mut open, changed_bytes) = view.transaction.finish()?;
-        let bytes = changed_bytes + PAGE_BYTES * (1 + records.len());
-        if self.unsynced_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < UNSYNCED_BYTES {
-            open.set_durability(Durability::None).map_err(failed)?;
-        } else {
-            self.unsynced_bytes.store(0, Ordering::Relaxed);
+    /// Commits rows and records together. The log has the commands, which take `command_bytes`, so
+    /// few commits are synced.
+    pub(crate) fn commit(
+        &self,
+        view: View,
+        records: &Records,
+        command_bytes: usize,
+    ) -> Result<(), MachineError> {
+        let View { transaction, head } = view;
+        let is_strict = transaction.is_strict();
+        let mut sums = std::mem::take(&mut transaction.journal().tables);
+        sums.sort_by_key(|sum| head.tables.iter().position(|number| *number == sum.number));
+        let changes = transaction.changes.load(Ordering::Relaxed) + 1 + records.len();
+        let changed_bytes = transaction.changed_bytes.load(Ordering::Relaxed);
+        match transaction.finish()? {
+            Access::BufferedWrite { mut stack, buffer, .. } => {
+                for (key, value) in records {
+                    comparing(None, || stack.set(RECORDS, key, value.clone()))?;
+                }
+                Arc::make_mut(&mut stack.top).head = head;
+                // While the commit waits for room, this must not keep the flushed rows in memory.
+                drop((stack.base, stack.frozen));
+                buffer.commit(stack.top, command_bytes + changed_bytes + CHANGE_BYTES * changes)?;
+            }
+            Access::Write(mut open) => {
+                let bytes = changed_bytes + PAGE_BYTES * changes;
+                let unsynced = self.unsynced_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
+                if self.buffer.is_none() && unsynced < UNSYNCED_BYTES {
+                    open.set_durability(Durability::None).map_err(failed)?;
+                } else {
+                    self.unsynced_bytes.store(0, Ordering::Relaxed);
+                }
+                conclude(*open, &head, is_strict, records)?;
+                self.buffer.iter().try_for_each(|buffer| buffer.reload())?;
+            }
+            _ => return Err(unbound()),
         }
-        conclude(open, &view.head, is_strict, records)?;
         *self.sums() = sums;
         Ok(())
     }
@@ -161,35 +221,53 @@ impl File {
         self.sums.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes all earlier commits durable.
-    pub(crate) fn sync(&self) -> Result<(), MachineError> {
+    /// Makes all earlier commits durable, in the background if there is a buffer.
+    pub(crate) fn flush(&self) -> Result<Flushed, MachineError> {
+        // This creates tables that do not exist yet.
+        let view = self.write()?;
+        if let Some(buffer) = &self.buffer {
+            return buffer.flush();
+        }
         self.unsynced_bytes.store(UNSYNCED_BYTES, Ordering::Relaxed);
-        self.commit(self.write()?, &[])
+        self.commit(view, &[], 0)?;
+        let (sender, flushed) = mpsc::channel();
+        let _ = sender.send(self.database.begin_read().map_err(failed));
+        Ok(flushed)
     }
 
-    /// Replaces the whole content in one synced commit. Readers see the old one until then.
+    /// Replaces the whole content in one synced commit. Readers see the old one until then. The new
+    /// rows are read once more, unless `fill` leaves their sums in the journal.
     pub(crate) fn replace(
         &self,
         records: &Records,
         fill: impl FnOnce(&mut View) -> Result<(), MachineError>,
     ) -> Result<(), MachineError> {
-        let open = self.database.begin_write().map_err(failed)?;
+        let open = match &self.buffer {
+            Some(buffer) => buffer.bypass()?,
+            None => self.database.begin_write().map_err(failed)?,
+        };
         keep_tables(&open, &[])?;
-        let mut view = self.empty_view(Access::Write(Box::new(Mutex::new(open))));
+        let mut view = self.empty_view(Access::Write(open.into()));
         fill(&mut view)?;
         let is_strict = view.transaction.is_strict();
-        let (open, _) = view.transaction.finish()?;
+        let sums = std::mem::take(&mut view.transaction.journal().tables);
+        let Access::Write(open) = view.transaction.finish()? else { return Err(unbound()) };
         keep_tables(&open, &view.head.tables)?;
         self.describe(&open)?;
-        conclude(open, &view.head, is_strict, records)?;
+        conclude(*open, &view.head, is_strict, records)?;
+        self.buffer.iter().try_for_each(|buffer| buffer.reload())?;
         self.fits.store(true, Ordering::Release);
-        self.verify_rows()
+        if sums.is_empty() {
+            return self.verify_rows();
+        }
+        *self.sums() = sums;
+        Ok(())
     }
 
     fn empty_view(&self, access: Access) -> View {
         let tables = (0..self.row_types.len() as u32).collect();
         let head = Head { position: Position::default(), tables };
-        View { transaction: Transaction::new(access, self.begins_strict), head }
+        View::new(head, self.begins_strict, access)
     }
 
     fn describe(&self, open: &WriteTransaction) -> Result<(), MachineError> {
@@ -208,7 +286,20 @@ impl File {
         if !is_own || !has_mode || head.tables.len() != self.row_types.len() {
             return Err(MachineError::new("another version wrote the tables"));
         }
-        self.verify_rows()
+        let seal = about::<Seal>(&open.open_table(ABOUT).map_err(failed)?, SEAL).ok();
+        let Some(seal) = seal.filter(|it| it.holds(self.machine, &head)) else {
+            return self.verify_rows();
+        };
+        *self.sums() = seal.verify(&open, &transaction, &self.row_types)?;
+        Ok(())
+    }
+
+    fn seal(&self) -> Result<(), MachineError> {
+        let seal = Seal::new(self.machine, self.read()?.head, &self.sums());
+        // A command that has panicked may still hold its transaction.
+        let open = self.database.try_begin_write().map_err(failed)?;
+        put_about(&open, SEAL, &seal)?;
+        open.commit().map_err(failed)
     }
 
     /// Reads every row, and sets the sums.
@@ -221,82 +312,13 @@ impl File {
     }
 }
 
-fn verify_table(open: &Transaction, number: u32, of: &RowType) -> Result<TableSum, MachineError> {
-    let (slot, checksum) =
-        (open.slot(number, of.compare), Arc::new((of.checksum)().without_json()));
-    let changed = || MachineError::new("the type or the order of a key has changed");
-    let (mut scan, mut sum, mut previous) = (Scan::all(slot), 0_u64, None::<Vec<u8>>);
-    for _ in 0..open.len(slot)? {
-        let (found_at, row) = scan.step(open, End::Front)?.ok_or_else(changed)?;
-        let key = (of.key_of)(slot, &row)?;
-        let is_in_place = match slot.compare {
-            None => key == found_at,
-            // The search also passes the removed keys that still guide it through the tree.
-            Some(compare) => {
-                previous.is_none_or(|it| compare(&it, &key).is_some_and(|order| order.is_lt()))
-                    && open.get(slot, &key)?.as_ref() == Some(&row)
-            }
-        };
-        is_in_place.then_some(()).ok_or_else(changed)?;
-        (sum, previous) = (sum.wrapping_add(checksum.of(&row)), Some(key));
-    }
-    Ok(TableSum { number, checksum, sum, find_flaws: None })
-}
-
-/// Leaves exactly the tables with these numbers.
-fn keep_tables(open: &WriteTransaction, numbers: &[u32]) -> Result<(), MachineError> {
-    let names: Vec<String> = numbers.iter().copied().map(name).collect();
-    for table in Vec::from_iter(open.list_tables().map_err(failed)?) {
-        if !names.iter().any(|name| name == table.name()) {
-            open.delete_table(table).map_err(failed)?;
+impl Drop for File {
+    fn drop(&mut self) {
+        self.buffer.iter().for_each(|buffer| buffer.close());
+        let is_flushed = self.flushing.take().is_none_or(|thread| thread.join().unwrap_or(false));
+        if is_flushed && !std::thread::panicking() && self.fits.load(Ordering::Acquire) {
+            // Without a seal, the next start only takes longer.
+            let _ = self.seal();
         }
     }
-    names.iter().try_for_each(|name| open.open_table(raw(name)).map(drop).map_err(failed))
-}
-
-fn conclude(
-    open: WriteTransaction,
-    head: &Head,
-    is_strict: bool,
-    records: &Records,
-) -> Result<(), MachineError> {
-    let [key, other] = if is_strict { [STRICT_HEAD, HEAD] } else { [HEAD, STRICT_HEAD] };
-    let mut table = open.open_table(ABOUT).map_err(failed)?;
-    let head = codec::encode(head).map_err(MachineError::new)?;
-    if table.insert(key, &*head).map_err(failed)?.is_none() {
-        table.remove(other).map_err(failed)?;
-    }
-    drop(table);
-    let mut table = open.open_table(RECORDS).map_err(failed)?;
-    for (key, value) in records {
-        match value {
-            Some(value) => table.insert(&**key, &**value).map_err(failed)?,
-            None => table.remove(&**key).map_err(failed)?,
-        };
-    }
-    drop(table);
-    open.commit().map_err(failed)
-}
-
-/// Returns the head, and whether the tables are in strict mode.
-fn read_head(table: &impl ReadableTable<Raw, Raw>) -> Result<(Head, bool), MachineError> {
-    match table.get(STRICT_HEAD).map_err(failed)? {
-        Some(head) => Ok((codec::decode(head.value()).map_err(MachineError::new)?, true)),
-        None => Ok((about(table, HEAD)?, false)),
-    }
-}
-
-fn about<T: DeserializeOwned>(
-    table: &impl ReadableTable<Raw, Raw>,
-    key: &[u8],
-) -> Result<T, MachineError> {
-    let value = table.get(key).map_err(failed)?;
-    let value =
-        value.ok_or_else(|| MachineError::new("the database file has an unknown layout"))?;
-    codec::decode(value.value()).map_err(MachineError::new)
-}
-
-fn put_about(open: &WriteTransaction, key: &[u8], it: &impl Serialize) -> Result<(), MachineError> {
-    let value = codec::encode(it).map_err(MachineError::new)?;
-    open.open_table(ABOUT).map_err(failed)?.insert(key, &*value).map(drop).map_err(failed)
 }

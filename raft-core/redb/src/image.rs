@@ -19,7 +19,8 @@ use raft_core::error::MachineError;
 
 use crate::binding::RowType;
 use crate::file::View;
-use crate::transaction::{End, Scan};
+use crate::layout::End;
+use crate::transaction::Scan;
 
 const MAGIC: [u8; 4] = *b"tab\x01";
 const STRICT_MAGIC: [u8; 4] = *b"tab\x02";

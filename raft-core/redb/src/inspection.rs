@@ -8,9 +8,10 @@ use raft_core_types::schema::StoredForm;
 
 use crate::binding::row_types;
 use crate::file::File;
+use crate::layout::End;
 use crate::machine::RedbMachine;
 use crate::reader::Reader;
-use crate::transaction::{End, Scan, Transaction};
+use crate::transaction::{Scan, Transaction};
 
 /// A table, which is also an iterator of its rows. Each is an encoded key, followed by its value.
 #[non_exhaustive]

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crc32c::crc32c;
 use raft_core::command::schema::Checksum;
 
 use crate::comparison::Compare;
@@ -30,8 +31,17 @@ pub(crate) struct TableSum {
     pub(crate) number: u32,
     pub(crate) checksum: Arc<Checksum>,
     pub(crate) sum: u64,
+    /// Sum of the CRCs of the keys under which the rows lie, if those are compared as bytes.
+    pub(crate) key_sum: u32,
     /// Known from the first `insert` on, because only that requires `Serialize` of the values.
     pub(crate) find_flaws: Option<FindFlaws>,
+}
+
+impl TableSum {
+    pub(crate) fn add(&mut self, key: &[u8], row: &[u8]) {
+        self.key_sum = self.key_sum.wrapping_add(crc32c(key));
+        self.sum = self.sum.wrapping_add(self.checksum.of(row));
+    }
 }
 
 /// Empty, and without effect, in a transaction that applies no commands.
@@ -54,6 +64,11 @@ impl Journal {
         let Some(table) = self.table(slot.number) else { return };
         let [gone, come] = [old.as_deref(), new].map(|it| it.map_or(0, |it| table.checksum.of(it)));
         table.sum = table.sum.wrapping_sub(gone).wrapping_add(come);
+        match (&old, new) {
+            (None, Some(_)) => table.key_sum = table.key_sum.wrapping_add(crc32c(&key)),
+            (Some(_), None) => table.key_sum = table.key_sum.wrapping_sub(crc32c(&key)),
+            _ => {}
+        }
         self.undo_bytes += size_of::<Undo>() + key.len() + old.as_ref().map_or(0, Vec::len);
         if self.undo_bytes <= UNDO_BYTES {
             self.undo.push((slot, key, old));

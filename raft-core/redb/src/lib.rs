@@ -8,14 +8,20 @@
 //! engine's records join the same commit. Readers (`reader.rs`) and snapshots (`image.rs`) each see
 //! one commit, and hold up no later one. `stored.rs` fills the tables from a snapshot.
 //!
+//! A commit goes to the write buffer (`buffer.rs`), whose layers of changes (`layer.rs`) lie above
+//! the file (`layout.rs`). `stack.rs` reads through them. A very large batch writes to the file
+//! itself (`access.rs`).
+//!
 //! `batch.rs` undoes a command whose row cannot be stored, from the changes that `journal.rs` notes
 //! for it and for the checksum. In strict mode (`strict.rs`), `comparison.rs` sorts keys by `Ord`.
 //!
 //! The file is only a view of snapshot and log. This crate never repairs or converts it: a file
 //! that does not fit counts as empty, and the engine fills it again.
 
+mod access;
 mod batch;
 mod binding;
+mod buffer;
 mod comparison;
 mod database;
 mod file;
@@ -23,11 +29,15 @@ mod image;
 #[doc(hidden)]
 pub mod inspection;
 mod journal;
+mod layer;
+mod layout;
 mod machine;
 mod node;
 mod order;
 mod reader;
 mod reads;
+mod row_map;
+mod stack;
 mod store;
 mod stored;
 mod strict;
@@ -37,6 +47,7 @@ pub mod testing;
 mod timers;
 mod transaction;
 mod types;
+mod verification;
 
 pub use machine::{RedbMachine, RedbQueries};
 pub use node::{RedbLead, RedbNode};

@@ -1,5 +1,6 @@
 //! Presents a state machine of tables to the engine.
 
+use std::any::type_name;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::io::Read;
@@ -20,7 +21,7 @@ use raft_core::query::QueryTypes;
 use raft_core::state_machine::{
     Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
-use raft_core_disk::Disk;
+use raft_core_disk::{Disk, RealDisk};
 
 use crate::batch::Batch;
 use crate::binding::{numbers_of, row_types};
@@ -28,16 +29,21 @@ use crate::database::open_database;
 use crate::file::{AllRecords, File, View};
 use crate::image::{self, Image};
 use crate::journal::total;
+use crate::layout::cause;
 use crate::machine::{RedbMachine, RedbQueries};
 use crate::reader::Reader;
 use crate::stored::Stored;
-use crate::transaction::{cause, unbound};
+use crate::transaction::unbound;
 use crate::types::{checked_schema, decode_state, image_checksum, types_of};
+use crate::verification::empty_sum;
 
 const FILE_NAME: &str = "tables.redb";
 
 /// Default size of the cache, in bytes. The system's own cache holds more where there is room.
-const CACHE_BYTES: usize = 64 << 20;
+const CACHE_BYTES: usize = 16 << 20;
+
+/// Default size of the write buffer, in bytes.
+const BUFFER_BYTES: usize = 48 << 20;
 
 /// The tables of one member. Choose the settings, then call [`start`](Store::start).
 ///
@@ -49,6 +55,7 @@ pub struct Store<M> {
     /// Replaces the real disk in a test.
     pub(crate) disk: Option<Arc<dyn Disk>>,
     cache_bytes: usize,
+    buffer_bytes: usize,
     queries: Option<Queries<M>>,
     reader: Reader<M>,
     bad_wake_up: Once,
@@ -70,6 +77,7 @@ impl<M: RedbMachine> Store<M> {
         Store {
             directory: None,
             cache_bytes: CACHE_BYTES,
+            buffer_bytes: BUFFER_BYTES,
             queries: None,
             reader: Reader::closed(),
             bad_wake_up: Once::new(),
@@ -87,10 +95,17 @@ impl<M: RedbMachine> Store<M> {
         self
     }
 
-    /// Sets the size of the cache for read and changed pages, in bytes; default 64 MiB. Zero turns
+    /// Sets the size of the cache for read and changed pages, in bytes; default 16 MiB. Zero turns
     /// it off. Members may differ in it.
     pub fn cache_bytes(mut self, bytes: usize) -> Store<M> {
         self.cache_bytes = bytes;
+        self
+    }
+
+    /// Sets the size of the [write buffer](crate#the-write-buffer), in bytes; default 48 MiB. Zero
+    /// turns it off. Members may differ in it.
+    pub fn write_buffer_bytes(mut self, bytes: usize) -> Store<M> {
+        self.buffer_bytes = bytes;
         self
     }
 
@@ -164,7 +179,17 @@ impl<M: RedbMachine> Store<M> {
             let path = directory.join(FILE_NAME);
             let database = open_database(self.disk.as_deref(), &path, self.cache_bytes)
                 .map_err(|error| MachineError::new(format!("{}: {error}", path.display())))?;
-            let file = File::open(database, schema, row_types.into(), M::BEGAN_IN_MEMORY)?;
+            let mut file = File::open(
+                database,
+                type_name::<M>(),
+                schema,
+                row_types.into(),
+                M::BEGAN_IN_MEMORY,
+            )?;
+            if self.buffer_bytes > 0 {
+                let disk = self.disk.clone().unwrap_or_else(|| Arc::new(RealDisk));
+                file.start_buffer(disk, &path, self.buffer_bytes)?;
+            }
             // A file that cannot be read is rebuilt.
             file.read().iter().for_each(|view| self.show_mode(view));
             self.reader.set_file(Some(file));
@@ -186,7 +211,9 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
         let (replies, checksums) = self.opened()?.with_file(|file| {
             let batch = Batch::apply::<M>(file, self.support(), entries)?;
             self.show_mode(&batch.view);
-            file.commit(batch.view, &records(&batch.replies))?;
+            let command_bytes =
+                entries.iter().map(|it| size_of::<Entry>() + it.payload.len()).sum();
+            file.commit(batch.view, &records(&batch.replies), command_bytes)?;
             Ok((batch.replies, batch.checksums))
         })?;
         self.checksums = Some(checksums);
@@ -195,11 +222,14 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
-        let (view, types) = self.opened()?.with_file(|file| {
-            file.sync()?;
-            Ok((file.read()?, Arc::clone(&file.row_types)))
-        })?;
-        Ok(Box::new(move |to| image::write(&view, &types, M::VERSION, to)))
+        let reader = self.opened()?;
+        let types = reader.with_file(|file| Ok(Arc::clone(&file.row_types)))?;
+        let flushed = reader.with_file(File::flush)?;
+        Ok(Box::new(move |to| {
+            // The log may be purged after the image, so the file must be durable before.
+            let view = View::of(flushed.recv().map_err(|_| unbound())??)?;
+            image::write(&view, &types, M::VERSION, to)
+        }))
     }
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
@@ -212,6 +242,10 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
             file.replace(records, |view| {
                 if is_strict {
                     view.transaction.make_strict();
+                }
+                if version == M::VERSION {
+                    let sums = (0..).zip(&*file.row_types).map(|(nth, of)| empty_sum(nth, of));
+                    view.transaction.journal().tables = sums.collect();
                 }
                 let mut stored = Stored::of_image(image, Arc::downgrade(&view.transaction));
                 view.head.tables = numbers_of(&decode_state::<M>(version, &mut stored)?)?;
@@ -310,3 +344,6 @@ impl<M> fmt::Debug for Store<M> {
         f.debug_struct("Store").field("directory", &self.directory).finish_non_exhaustive()
     }
 }
+
+#[cfg(test)]
+mod tests;

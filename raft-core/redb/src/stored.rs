@@ -13,9 +13,13 @@ use crate::binding::{Place, RowType, bind, row_types};
 use crate::comparison::is_plain;
 use crate::image::Image;
 use crate::journal::Slot;
+use crate::layout::Pair;
 use crate::table::Table;
 use crate::timers::Timers;
-use crate::transaction::Transaction;
+use crate::transaction::{Transaction, with_crc};
+
+/// Size of the rows that are loaded at a time, in bytes.
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// The tables of an earlier version, for [`decode_state`](crate::RedbMachine::decode_state).
 pub struct Stored<'a> {
@@ -67,18 +71,13 @@ impl<'a> Stored<'a> {
             )));
         }
         let (numbers, transaction) = (Vec::from_iter(0..*tables), self.transaction.upgrade());
-        image.read(|number, row| {
-            let RowType { compare, key_of, .. } = types[number as usize];
-            let slot = transaction.as_ref().map(|it| it.slot(number, compare));
-            let slot = slot.unwrap_or(Slot { number, compare });
-            let key = key_of(slot, row)?;
-            match transaction.as_ref().map_or(Ok(true), |it| it.insert(slot, key, row))? {
-                true => Ok(()),
-                false => Err(MachineError::new(
-                    "two stored keys now collide; undo the change to the key type",
-                )),
-            }
-        })?;
+        match &transaction {
+            Some(open) => load(image, &types, open)?,
+            None => image.read(|number, row| {
+                let RowType { compare, key_of, .. } = types[number as usize];
+                key_of(Slot { number, compare }, row).map(drop)
+            })?,
+        }
         self.is_whole = Some(true);
         let transaction = transaction.ok_or_else(|| {
             MachineError::new(
@@ -170,6 +169,34 @@ impl<'a> Stored<'a> {
             was_in_memory: false,
         }
     }
+}
+
+/// Fills empty tables, and adds their rows to the sums that the journal has.
+fn load(image: Image<'_>, types: &[RowType], open: &Transaction) -> Result<(), MachineError> {
+    let slot = |number: u32| open.slot(number, types[number as usize].compare);
+    let store = |number, chunk: &[Pair]| match chunk.is_empty() || open.load(slot(number), chunk)? {
+        true => Ok(()),
+        false => {
+            Err(MachineError::new("two stored keys now collide; undo the change to the key type"))
+        }
+    };
+    let mut chunk = Vec::new();
+    let mut chunk_table = 0;
+    let mut chunk_bytes = 0;
+    image.read(|number, row| {
+        if number != chunk_table || chunk_bytes > CHUNK_BYTES {
+            store(chunk_table, &chunk)?;
+            chunk.clear();
+            chunk_table = number;
+            chunk_bytes = 0;
+        }
+        let key = (types[number as usize].key_of)(slot(number), row)?;
+        chunk_bytes += size_of::<Pair>() + row.len();
+        open.journal().table(number).into_iter().for_each(|table| table.add(&key, row));
+        chunk.push((key, with_crc(row)));
+        Ok(())
+    })?;
+    store(chunk_table, &chunk)
 }
 
 impl fmt::Debug for Stored<'_> {

@@ -5,7 +5,8 @@ use raft_core::error::MachineError;
 use crate::binding::RowType;
 use crate::file::{File, View};
 use crate::journal::Slot;
-use crate::transaction::{End, Scan, Transaction};
+use crate::layout::End;
+use crate::transaction::{Scan, Transaction};
 
 /// Returns the reason if the tables must stay as they are.
 pub(crate) fn enable(view: &mut View, types: &[RowType]) -> Result<Option<String>, MachineError> {
@@ -13,6 +14,8 @@ pub(crate) fn enable(view: &mut View, types: &[RowType]) -> Result<Option<String
     if open.is_strict() {
         return Ok(None);
     }
+    // The write buffer knows only the present tables, and their present order.
+    open.access().file()?;
     let first_free = head.tables.iter().max().map_or(0, |highest| highest + 1);
     let tables = head.tables.iter_mut().zip(types).filter(|(_, of)| of.compare.is_some());
     let moves = Vec::from_iter(tables.zip(first_free..));

@@ -17,8 +17,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::binding::{Place, RowType, next_place};
 use crate::comparison::{compare, is_plain};
 use crate::journal::Slot;
+use crate::layout::{End, Pair, cause};
 use crate::order::sort_key;
-use crate::transaction::{End, Pair, Scan, Transaction, cause, unbound};
+use crate::transaction::{Scan, Transaction, unbound};
 
 /// Sorted map on disk, and a field of a [`RedbMachine`](crate::RedbMachine).
 ///

@@ -8,12 +8,14 @@ use raft_core::command::schema::{Schema, Subject, Types};
 use raft_core::error::MachineError;
 use raft_core_types::flaws::flaws_of;
 
+use crate::access::Access;
 use crate::binding::{bind, misfit, numbers_of, row_types};
 use crate::image::Image;
 use crate::journal::total;
+use crate::layout::cause;
 use crate::machine::RedbMachine;
 use crate::stored::Stored;
-use crate::transaction::{Access, Transaction, cause};
+use crate::transaction::Transaction;
 
 pub(crate) fn types_of<M: RedbMachine>() -> Types {
     let trace = |version, bytes: &[u8]| M::decode_state(version, &mut Stored::of_tracer(bytes));

@@ -11,6 +11,7 @@ mod tables {
     mod bank;
     mod book;
     mod both;
+    mod buffer;
     mod divergence;
     mod feed;
     mod formats;
@@ -20,6 +21,7 @@ mod tables {
     mod member;
     mod ordinary_types;
     mod panics;
+    mod persistent_map;
     mod power;
     mod process;
     mod reads;

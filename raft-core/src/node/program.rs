@@ -8,7 +8,7 @@ const BLOCK_BYTES: usize = 256 << 10;
 
 /// Returns the CRC32C of the program's file; 0 if the file cannot be read. Only the first call in a
 /// process reads the file, and blocks.
-pub(crate) fn checksum() -> u32 {
+pub fn checksum() -> u32 {
     static CHECKSUM: OnceLock<u32> = OnceLock::new();
     *CHECKSUM.get_or_init(|| read().unwrap_or(0))
 }

@@ -105,6 +105,9 @@ impl<M> Shared<M> {
     }
 }
 
+/// Time for a clone of the state from which callers notice it.
+const SLOW_CLONE: std::time::Duration = std::time::Duration::from_millis(250);
+
 struct GivingWay<'a, W> {
     copying: &'a std::sync::Mutex<()>,
     to: W,
@@ -144,6 +147,13 @@ impl<M: Clone> Writer<'_, M> {
         self.0.writer().replace(copy, upto);
         if let Some(metrics) = self.0.inner.metrics.get() {
             metrics.state_clone.time(began.elapsed());
+        }
+        if began.elapsed() > SLOW_CLONE {
+            tracing::warn!(
+                took = ?began.elapsed(),
+                "commands waited while the state was cloned for a snapshot; to avoid that, see \
+                 \"A large state in memory\" in the recipes of raft-core's guide"
+            );
         }
         Ok(())
     }

@@ -66,7 +66,14 @@ pub(crate) const KEEP_REPLY_BYTES: Switch = Switch {
 pub(crate) const TABLE_CACHE_BYTES: Switch = Switch {
     long: "table-cache-bytes",
     heading: "Limits",
-    help: "Memory for the pages of the tables, if the service has tables [default: 64MiB]",
+    help: "Memory for the pages of the tables, if the service has tables [default: 16MiB]",
+};
+
+pub(crate) const TABLE_BUFFER_BYTES: Switch = Switch {
+    long: "table-buffer-bytes",
+    heading: "Limits",
+    help: "Memory for changes on their way to the tables. More makes scattered writes faster, and \
+           the start after a kill slower; 0 turns the buffer off [default: 48MiB]",
 };
 
 pub(crate) const MAX_WAITS: Switch = Switch {
@@ -143,7 +150,7 @@ pub(crate) fn add(mut command: Command) -> Command {
         let flag = switch.arg().value_name("BOOLEAN").num_args(0..=1).default_missing_value("true");
         flag.value_parser(BoolishValueParser::new()).hide_possible_values(true)
     });
-    let sizes = [KEEP_LOG_BYTES, KEEP_REPLY_BYTES, TABLE_CACHE_BYTES]
+    let sizes = [KEEP_LOG_BYTES, KEEP_REPLY_BYTES, TABLE_CACHE_BYTES, TABLE_BUFFER_BYTES]
         .map(|it| it.arg().value_name("SIZE").value_parser(size));
     let numbers = [MAX_WAITS, TOKEN_RATE, TOKEN_REQUESTS, TOKEN_WAITS, TOKEN_FEEDS, TOKEN_KEYS]
         .map(|it| {

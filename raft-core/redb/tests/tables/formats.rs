@@ -61,6 +61,10 @@ fn image_description_and_file_are_pinned_byte_for_byte() {
     for table in open.list_tables().unwrap() {
         let rows = open.open_table(TableDefinition::<&[u8], &[u8]>::new(table.name())).unwrap();
         for (key, value) in rows.iter().unwrap().map(Result::unwrap) {
+            // Only the executable that has written the seal trusts it.
+            if key.value() == b"seal" {
+                continue;
+            }
             let mut value = value.value();
             if key.value() == b"schema" {
                 assert_eq!(raft_core::command::codec::decode(value), Ok(SCHEMA));

@@ -9,11 +9,20 @@ use super::member::TIMEOUT;
 
 #[tokio::test]
 async fn power_losses_of_all_members_lose_and_repeat_no_payment() {
+    for buffer_bytes in [0, 4096, 1 << 20] {
+        Box::pin(lose_power(buffer_bytes)).await;
+    }
+}
+
+async fn lose_power(buffer_bytes: usize) {
     let plan = Cluster::of(3).log(LogKind::Simulated).configure(|_, config| {
         (config.snapshot_after_entries, config.keep_entries) = (9, 0);
     });
     // Without a cache, every change reaches the file before it is synced.
-    let cluster = RedbCluster::of(plan, || Store::<Bank>::new().cache_bytes(0)).await;
+    let cluster = RedbCluster::of(plan, move || {
+        Store::<Bank>::new().cache_bytes(0).write_buffer_bytes(buffer_bytes)
+    })
+    .await;
     let (mut random, mut paid) = (Random::new(cluster.seed()), 0);
     let pay = |number: u64| {
         let (member, key) = (cluster.member(number % 3 + 1), number.to_string());

@@ -93,7 +93,8 @@ async fn a_lost_or_damaged_file_is_filled_again_with_rows_and_sessions() {
 fn a_row_that_rots_in_an_open_file_reaches_no_reader_or_snapshot() {
     let directory = tempfile::tempdir().unwrap();
     let mut store = Store::<Bank>::new().directory(directory.path()).cache_bytes(0);
-    apply(&mut store, &[payment(1)]).unwrap();
+    // A table of a single page would stay in memory, even without a cache.
+    apply(&mut store, &Vec::from_iter((1..300).map(payment))).unwrap();
     image(&mut store);
     rot(&directory.path().join("tables.redb"));
     assert_names(store.reader().read(|bank| bank.journal.get(&1)).unwrap_err(), "a restart");
@@ -121,6 +122,9 @@ fn a_key_that_rots_in_an_open_file_reaches_no_snapshot() {
             apply(&mut store, &[payment]).unwrap();
         }
         assert_names(store.snapshot().unwrap()(&mut Vec::new()).unwrap_err(), "a restart");
+        // A write has given the damaged page a valid checksum, so only its rows show the damage.
+        drop(store);
+        assert_eq!(Store::<Bank>::new().directory(directory.path()).records().unwrap(), []);
     }
 }
 

@@ -61,7 +61,7 @@ pub(super) async fn run(engine: Engine, machine: Machine, log: Arc<dyn LogStore>
     }
 }
 
-/// Returns whether a snapshot would have at most `limit` bytes. Nothing is written to disk.
+/// Returns whether a snapshot would have at most `limit` bytes. The image is not written to disk.
 async fn fits(machine: &Machine, limit: u64) -> io::Result<bool> {
     let (records, image) = machine.capture().await?.map_err(io::Error::other)?;
     let measure = move || {

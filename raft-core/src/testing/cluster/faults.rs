@@ -59,7 +59,8 @@ impl Cluster {
     }
 
     /// Stops a member like a killed process (`kill -9`): it transfers no leadership and flushes
-    /// nothing. Written data stays, and the operating system closes the connections.
+    /// nothing. Written data stays, and the operating system closes the connections. The state
+    /// machine is dropped, so only [`power_off`](Self::power_off) loses the write buffer of tables.
     pub async fn crash(&self, id: NodeId) {
         self.take(id).halt().await;
         if let Some(disk) = self.disk(id) {

@@ -1,0 +1,277 @@
+//! The write buffer: commands change memory, and a thread moves the changes to the file in the
+//! order of their keys. The Raft log is the only durable copy of what the buffer holds.
+//!
+//! Invariants:
+//! - Only the applying thread changes the top layer or freezes it. Only the flushing thread changes
+//!   frozen layers, and it writes to the file only while there is one.
+//! - A flush takes many commits, and only the last is durable. The others have no head, so a file
+//!   that is closed between them counts as empty.
+
+use std::collections::VecDeque;
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, mpsc};
+use std::time::Duration;
+
+use raft_core::error::MachineError;
+use raft_core_disk::{Disk, DiskFile};
+use redb::{Database, Durability, ReadTransaction, ReadableDatabase as _, WriteTransaction};
+
+use crate::layer::Layer;
+use crate::layout::{
+    ABOUT, HEAD, PAGE_BYTES, STRICT_HEAD, UNSYNCED_BYTES, cause, conclude, failed, read_head,
+    remove_about,
+};
+use crate::stack::{Base, Stack};
+
+/// Largest size of the changes in one commit of a flush, whose pages should stay in the cache.
+const STEP_BYTES: usize = 256 << 10;
+
+/// Number of such commits after which the system is told to write their pages. A sync of the log
+/// would otherwise queue behind a whole flush.
+const STEPS_PER_SYNC: u32 = 8;
+
+/// Size of the commands and changes after which a flush begins, in sizes of the buffer. It
+/// bounds the replay after a kill, also where the same rows change again and again.
+const REPLAY_FACTOR: usize = 2;
+
+/// Time in which commands may fill the buffer's last quarter, at the pace that they have halfway.
+const RESERVE_TIME: Duration = Duration::from_millis(500);
+
+/// Receives the durable commit that a flush has ended with.
+pub(crate) type Flushed = mpsc::Receiver<Result<ReadTransaction, MachineError>>;
+
+pub(crate) struct Buffer {
+    database: Arc<Database>,
+    file: Arc<dyn DiskFile>,
+    disk: Arc<dyn Disk>,
+    directory: PathBuf,
+    limit_bytes: usize,
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    /// What readers see; `None` until the file has tables of this build.
+    stack: Option<Stack>,
+    /// One for each frozen layer.
+    flushes: VecDeque<mpsc::Sender<Result<ReadTransaction, MachineError>>>,
+    /// Size of the commands and changes above the layer that is being flushed.
+    replay_bytes: usize,
+    /// Reason why the flushing thread has ended.
+    failure: Option<String>,
+    is_closing: bool,
+}
+
+impl Buffer {
+    /// `path` is the database's.
+    pub(crate) fn new(
+        database: Arc<Database>,
+        disk: Arc<dyn Disk>,
+        path: &Path,
+        limit_bytes: usize,
+    ) -> io::Result<Buffer> {
+        Ok(Buffer {
+            database,
+            file: disk.open_writable(path)?,
+            disk,
+            directory: path.with_file_name(""),
+            limit_bytes,
+            state: Mutex::default(),
+            changed: Condvar::new(),
+        })
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn wait_while(
+        &self,
+        waits: impl Fn(&State) -> bool,
+    ) -> Result<MutexGuard<'_, State>, MachineError> {
+        let state = self.changed.wait_while(self.state(), |it| it.failure.is_none() && waits(it));
+        let state = state.unwrap_or_else(PoisonError::into_inner);
+        state.failure.clone().map_or(Ok(state), |why| Err(MachineError::new(why)))
+    }
+
+    pub(crate) fn stack(&self) -> Option<Stack> {
+        self.state().stack.clone()
+    }
+
+    /// Returns the size of the top layer at which a batch has to [`spill`](Buffer::spill).
+    pub(crate) fn spill_bytes(&self, top: &Layer) -> usize {
+        top.bytes().saturating_add(self.limit_bytes / 2)
+    }
+
+    /// Returns `true` if the flush of a layer could take too much of the free disk space. Each of
+    /// its changes may copy a page, and the originals are free only when the flush has ended.
+    fn strains_disk(&self, layer: &Layer) -> bool {
+        let bytes = layer.changes() * PAGE_BYTES + layer.bytes();
+        bytes > UNSYNCED_BYTES
+            && self.disk.space(&self.directory).is_ok_and(|it| bytes as u64 > it.free_bytes / 4)
+    }
+
+    /// Shows a batch to readers. Then it delays the next one, the longer the fuller the buffer is,
+    /// so that commands take the pace of the flush instead of running into a stop.
+    pub(crate) fn commit(&self, top: Arc<Layer>, replay_bytes: usize) -> Result<(), MachineError> {
+        let replay_limit = self.limit_bytes.saturating_mul(REPLAY_FACTOR);
+        let reserve = self.limit_bytes / 4;
+        let excess = |it: &State| it.bytes().saturating_sub(self.limit_bytes - reserve);
+        let strains_disk = self.strains_disk(&top);
+        let is_due = |it: &State| strains_disk || it.replay_bytes >= replay_limit;
+        let mut state =
+            self.wait_while(|it| it.is_flushing() && (excess(it) >= reserve || is_due(it)))?;
+        let before = state.bytes();
+        let _old = state.stack.as_mut().map(|stack| std::mem::replace(&mut stack.top, top));
+        state.replay_bytes += replay_bytes;
+        if !state.is_flushing() && (excess(&state) > 0 || is_due(&state)) {
+            state.freeze();
+            self.changed.notify_all();
+        }
+        let share = |bytes: usize| (bytes as f64 / reserve.max(1) as f64).min(0.99);
+        let full = share(excess(&state));
+        let added = share(state.bytes().saturating_sub(before));
+        let delay = RESERVE_TIME.mul_f64((added * full / (1.0 - full)).min(1.0));
+        drop(
+            self.changed.wait_timeout_while(state, delay, |it| it.is_flushing() && excess(it) > 0),
+        );
+        Ok(())
+    }
+
+    /// Begins to make all commits so far durable.
+    pub(crate) fn flush(&self) -> Result<Flushed, MachineError> {
+        let flushed = self.wait_while(|_| false)?.freeze();
+        self.changed.notify_all();
+        Ok(flushed)
+    }
+
+    /// Begins a change of the file itself, which lacks the top layer. Its commit must be followed
+    /// by [`reload`](Buffer::reload).
+    pub(crate) fn bypass(&self) -> Result<WriteTransaction, MachineError> {
+        drop(self.wait_while(State::is_flushing)?);
+        self.database.begin_write().map_err(failed)
+    }
+
+    /// Works like [`bypass`](Buffer::bypass), with the content of `top`.
+    pub(crate) fn spill(&self, top: &Layer) -> Result<WriteTransaction, MachineError> {
+        let open = self.bypass()?;
+        let mut rest = top.clone();
+        while rest.bytes() > 0 {
+            rest.move_to(&open, STEP_BYTES)?;
+        }
+        Ok(open)
+    }
+
+    /// Shows the file's last commit to readers, in place of all that the buffer holds.
+    pub(crate) fn reload(&self) -> Result<(), MachineError> {
+        let about =
+            self.database.begin_read().map_err(failed)?.open_table(ABOUT).map_err(failed)?;
+        let (head, is_strict) = read_head(&about)?;
+        let base = Base::open(&self.database, &head)?;
+        let stack = Stack { base, frozen: Vec::new(), top: Layer::new(head).into(), is_strict };
+        let _old = self.state().stack.replace(stack);
+        self.state().replay_bytes = 0;
+        Ok(())
+    }
+
+    /// Lets [`run`](Buffer::run) end once the file has everything.
+    pub(crate) fn close(&self) {
+        let mut state = self.state();
+        if state.replay_bytes > 0 {
+            state.freeze();
+        }
+        state.is_closing = true;
+        self.changed.notify_all();
+    }
+
+    /// The flushing thread. Returns `false` after a failure, which the next commit reports.
+    pub(crate) fn run(&self) -> bool {
+        let flushing = AssertUnwindSafe(|| {
+            while self.flush_oldest()? {}
+            Ok(())
+        });
+        let outcome = catch_unwind(flushing).unwrap_or_else(|_| Err(MachineError::new("a panic")));
+        let Err(error) = outcome else { return true };
+        tracing::error!(
+            why = cause(&error),
+            "failed to write the tables, so the next command stops this node. The log has all \
+             data; check the disk and its free space, and restart the node"
+        );
+        let why = format!("failed to write the tables: {}", cause(&error));
+        let mut state = self.state();
+        for waiting in state.flushes.drain(..) {
+            let _ = waiting.send(Err(MachineError::new(why.clone())));
+        }
+        state.failure = Some(why);
+        self.changed.notify_all();
+        false
+    }
+
+    /// Waits for a frozen layer, and moves it to the file. Returns `false` if no more will come.
+    fn flush_oldest(&self) -> Result<bool, MachineError> {
+        let stack = self.wait_while(|it| !it.is_flushing() && !it.is_closing)?.stack.clone();
+        let oldest = stack.and_then(|it| Some((Layer::clone(it.frozen.first()?), it.is_strict)));
+        let Some((mut rest, is_strict)) = oldest else { return Ok(false) };
+        let mut steps = 0_u32;
+        while rest.bytes() > 0 {
+            let mut open = self.database.begin_write().map_err(failed)?;
+            open.set_durability(Durability::None).map_err(failed)?;
+            remove_about(&open, if is_strict { STRICT_HEAD } else { HEAD })?;
+            rest.move_to(&open, (self.limit_bytes / 8).clamp(1, STEP_BYTES))?;
+            open.commit().map_err(failed)?;
+            self.publish(Base::open(&self.database, &rest.head)?, Some(rest.clone()));
+            steps += 1;
+            if steps.is_multiple_of(STEPS_PER_SYNC) {
+                self.file.sync_data()?;
+            }
+        }
+        conclude(self.database.begin_write().map_err(failed)?, &rest.head, is_strict, &[])?;
+        let commit = self.database.begin_read().map_err(failed);
+        let base = Base::open(&self.database, &rest.head)?;
+        if let Some(waiting) = self.state().flushes.pop_front() {
+            // Only a snapshot listens.
+            let _ = waiting.send(commit);
+        }
+        self.publish(base, None);
+        Ok(true)
+    }
+
+    /// Replaces the file's commit and the oldest layer together, which changes no table.
+    fn publish(&self, base: Arc<Base>, rest: Option<Layer>) {
+        let mut state = self.state();
+        let old = state.stack.clone();
+        if let Some(stack) = &mut state.stack {
+            stack.base = base;
+            stack.frozen.splice(..1, rest.map(Arc::new));
+        }
+        // Nobody is to wait while the moved rows are freed.
+        drop((state, old));
+        self.changed.notify_all();
+    }
+}
+
+impl State {
+    fn bytes(&self) -> usize {
+        self.stack.as_ref().map_or(0, Stack::bytes)
+    }
+
+    fn is_flushing(&self) -> bool {
+        self.stack.as_ref().is_some_and(|it| !it.frozen.is_empty())
+    }
+
+    fn freeze(&mut self) -> Flushed {
+        let (sender, flushed) = mpsc::channel();
+        if let Some(stack) = &mut self.stack {
+            let empty = Layer::new(stack.top.head.clone());
+            stack.frozen.push(std::mem::replace(&mut stack.top, empty.into()));
+            self.flushes.push_back(sender);
+            if stack.frozen.len() == 1 {
+                self.replay_bytes = 0;
+            }
+        }
+        flushed
+    }
+}
