@@ -65,6 +65,10 @@ async fn attempt(replica: &Replica, wanted: KeyFlags) -> anyhow::Result<()> {
     if lowers(wanted, replica.key_limits().unwrap_or(DEFAULTS)) {
         let cluster = describe_all(node, &|| replica.describe()).await;
         let mut voters = cluster.members.into_iter().filter(|member| member.is_voter);
+        // A node that has just joined may list no voter yet, and so none that disagrees.
+        let leader = node.status().leader;
+        let knows_voters = voters.clone().any(|voter| Some(voter.node_id) == leader);
+        anyhow::ensure!(knows_voters, "this node does not know the voters yet");
         anyhow::ensure!(
             voters.all(|voter| voter.status.and_then(|it| it.key_flags) == Some(wanted)),
             "this node's flags would lower them, which needs the same flags on all voters"
