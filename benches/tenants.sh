@@ -12,7 +12,7 @@ program=$(realpath "${1:?name the program of the example seats}")
 other=${2:+$(realpath "$2")}
 scratch=$(mktemp -d -p "$(dirname "$program")")
 nodes=()
-trap 'jobs -p | xargs -r kill -9; wait 2>/dev/null; rm -rf "$scratch"' EXIT
+trap '{ jobs -p | xargs -r kill -9; wait; } 2>/dev/null; rm -rf "$scratch"' EXIT
 cd "$scratch"
 ulimit -n 16384
 url=https://localhost:8001

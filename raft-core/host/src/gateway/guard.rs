@@ -29,8 +29,8 @@ use crate::gateway::state::Gateway;
 use crate::gateway::traffic::Visit;
 use crate::tokens::Caller;
 
-/// Delay of status 429. A caller that ignores `Retry-After` would otherwise spend the processor on
-/// refusals.
+/// Shortest delay of status 429. A caller that ignores `Retry-After` would otherwise spend the
+/// processor on refusals. It varies up to threefold, so that its requests do not return in bursts.
 const REFUSAL_DELAY: Duration = Duration::from_millis(250);
 
 /// Who may call a route.
@@ -108,7 +108,8 @@ pub(super) async fn guard(
         slot.mark_waiting();
     }
     if is_limited {
-        sleep(REFUSAL_DELAY).await;
+        let chance = f64::from(getrandom::u32().unwrap_or(0)) / f64::from(u32::MAX);
+        sleep(REFUSAL_DELAY.mul_f64(1.0 + 2.0 * chance)).await;
     }
     if let Some((problem, reader)) = problem.zip(reader)
         && reader.should_retry(problem.status())
