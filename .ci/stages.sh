@@ -135,6 +135,8 @@ stage_features() {
   cargo clippy --version >/dev/null || missing clippy
   # The fuzzer is outside the workspace, and no stage builds it.
   cargo tree --locked --manifest-path tests/fuzz/Cargo.toml >/dev/null
+  # Alone, because other packages of the workspace could supply a missing feature.
+  cargo check --locked -p raft-core-host --features encryption,s3
   cargo clippy --locked --workspace --all-targets --all-features -- -D warnings
 }
 

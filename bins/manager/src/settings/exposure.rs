@@ -27,7 +27,8 @@ impl Settings {
         }
         exposure.uploads = self.uploads();
         exposure.backup_recipients.clone_from(&self.backup_recipients);
-        BackupPlan::new(None, self.uploads(), &self.backup_recipients)
+        let local = self.backup_dir.clone().map(|directory| self.schedule(directory));
+        BackupPlan::new(local, self.uploads(), &self.backup_recipients)
             .map_err(|WrongPlan { flag, why }| ConfigError { field: flag, why })?;
         Ok(exposure)
     }

@@ -65,6 +65,7 @@ fn a_fault_at_any_step_of_a_flush_leaves_the_state_before_or_after_it() {
 
             disk.fail_after(step, fault);
             let is_flushed = store.snapshot().unwrap()(&mut Vec::new()).is_ok();
+            let is_past_the_end = disk.op_count() <= operations + step;
             assert!(is_flushed || apply(&mut store, 51).is_err(), "a failed flush stops the node");
             if is_flushed {
                 disk.power_off();
@@ -74,8 +75,8 @@ fn a_fault_at_any_step_of_a_flush_leaves_the_state_before_or_after_it() {
             disk.repair();
             let last = recovered(&disk);
             assert!(last == 50 || (last == 30 && !is_flushed), "{last} after step {step}");
-            if is_flushed {
-                assert!(step > 10);
+            if is_past_the_end {
+                assert!(is_flushed && step > 10, "{fault:?} at step {step}");
                 break;
             }
         }
