@@ -133,6 +133,7 @@ pub(crate) fn variants<T: DeserializeOwned>(checks_types: bool) -> Variants {
 }
 
 /// Encodes a typed command for proposing.
+#[cfg(feature = "testing")]
 pub(crate) fn encode<P: Protocol>(
     variants: &Variants,
     command: &P::Command,
