@@ -134,14 +134,15 @@ async fn a_new_key_brings_a_deleted_conversation_back() {
 async fn messages_disappear_on_time_during_a_long_deletion() {
     let (alice, mut bob) = contacts().await;
     let (hers, carol) = (alice.messenger(), Person::online(&bob.directory, "carol").await);
-    hers.set_timer(&carol.name, 86_400).await.unwrap();
+    // After a jump of a whole day, nothing would be removed until the clock is confirmed.
+    hers.set_timer(&carol.name, 3600).await.unwrap();
     let secret = Subject::Gone(alice.deliver(&carol, "secret").await.number);
     bob.stop().await;
     join_all((0..12 * CHUNK).map(|_| alice.send(&bob, "x"))).await;
     let cursor = hers.last_cursor();
     // The first step of the clock draws the task of the timers into the deletion.
     let clock = async {
-        for (chunks, seconds) in [(1, 1), (3, 86_400)] {
+        for (chunks, seconds) in [(1, 1), (3, 3600)] {
             while hers.last_cursor() < cursor + chunks * CHUNK as u64 {
                 tokio::task::yield_now().await;
             }
