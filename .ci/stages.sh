@@ -31,6 +31,7 @@ stage_scripts() {
   git rev-parse || missing "a git clone"
   need shellcheck shellcheck
   linted '*.sh' .ci/run .ci/clippy | xargs shellcheck --external-sources
+  deploy/test-guards.sh
   need mypy mypy
   linted '*.py' | xargs --no-run-if-empty mypy --strict --cache-dir "$tools/mypy"
 }

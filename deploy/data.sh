@@ -91,18 +91,31 @@ back_up() {
   docker run --rm --network none "${receiver[@]:1}" --workdir /files "$tool" backups -- "${file##*/}"
 }
 
+# Runs a command that lists the backups of a place, which may have none: `listing PLACE COMMAND...`.
+listing() {
+  local said line code=0
+  { said=$("${@:2}" 2>&1 >&3) || code=$?; } 3>&1
+  [[ $said != *'no backup was found'* ]] || { echo "$1 has no backup." >&2; return; }
+  [[ -z $said ]] || while read -r line; do echo "$1: $line" >&2; done <<<"$said"
+  return "$code"
+}
+
 list_at() {
   local name
-  [[ $1 != s3://* ]] || { managers_job "$(this_host)" "$tool" backups "$1"; return; }
-  name=$(host_name "$1")
-  { job "$1" --user 0 --mount "$(backups_mount)" "$tool" backups /backups 2>&1 >&3 | sed "s/^/$name: /" >&2; } 3>&1 |
-    sed --unbuffered "s| /backups/| $name:/backups/|"
+  if [[ $1 == s3://* ]]; then
+    listing "$1" managers_job "$(this_host)" "$tool" backups "$1"
+  else
+    name=$(host_name "$1")
+    listing "$name" job "$1" --user 0 --mount "$(backups_mount)" "$tool" backups /backups |
+      sed --unbuffered "s| /backups/| $name:/backups/|"
+  fi
 }
 
 list() {
   [[ -z $absent ]] || echo "warning: these hosts cannot be asked: $absent" >&2
   in_parallel "$hosts"$'\n'"${TELEGRAPH_BACKUP_URL:-}" list_at |
-    sed -E 's/^(intact|stored) +(.*)/~\2\t&/' | LC_ALL=C sort | cut -f 2-
+    sed -E 's/^(intact|stored) +(.*)/~\2\t&/' | LC_ALL=C sort | cut -f 2- |
+    { grep --text . || refuse "No backup was found. To make one, run: deploy/data.sh backup FILE"; }
 }
 
 # Prints each service with the number of tasks that it gets afterwards.

@@ -1,0 +1,53 @@
+#!/usr/bin/env bash
+# Tries guards of the deploy scripts against mocks. It needs no Docker, and reaches no host.
+# shellcheck disable=SC2317 # The scripts call the mocks.
+set -euo pipefail
+scripts=$(realpath "$(dirname "$0")")
+work=$(mktemp -d)
+trap 'rm -r "$work"' EXIT
+unset "${!TELEGRAPH_@}"
+cp "$scripts"/*.sh "$work"
+
+# A Swarm with the hosts a and b. Each test says what its jobs do.
+cat >>"$work/common.sh" <<'END'
+docker() { [[ $1 != volume ]] || echo "$*" >>"$deploy/volume-calls"; }
+has_stack() { true; }
+recall_settings() { true; }
+current_image() { echo image; }
+stack_hosts() { printf '%s\n' a b; }
+host_name() { echo "$1"; }
+remove_ended() { true; }
+job() { mock_job "$@"; }
+END
+
+# Checks the exit code and the output of a command: `ends CODE PATTERN COMMAND...`.
+ends() {
+  local said code=0
+  said=$("${@:3}" 2>&1 </dev/null) || code=$?
+  [[ $code != "$1" || ! $said =~ $2 ]] || return 0
+  echo "expected $1 and '$2' from ${*:3}, but got $code: $said" >&2
+  return 1
+}
+
+test_a_host_without_backups_does_not_fail_the_list() {
+  mock_job() {
+    local state=at_$1
+    case ${!state} in
+      intact) echo 'intact   2027-01-01T00:00:00Z  /backups/one.backup'; return ;;
+      damaged) echo 'UNUSABLE /backups/cut.backup' ;;
+      empty) echo 'telegraph-manager: no backup was found: check the path' >&2 ;;
+      broken) echo 'cannot run the container' >&2 ;;
+    esac
+    return 1
+  }
+  export -f mock_job
+  at_a=intact at_b=empty ends 0 'b has no backup.*a:/backups/one.backup$' "$work/data.sh" list
+  at_a=intact at_b=damaged ends 1 'UNUSABLE b:.*a:/backups/one.backup$' "$work/data.sh" list
+  at_a=intact at_b=broken ends 1 'b: cannot run' "$work/data.sh" list
+  at_a=empty at_b=empty ends 1 'No backup was found' "$work/data.sh" list
+}
+
+for name in $(compgen -A function test_); do
+  ("$name")
+  echo "ok  $name"
+done
