@@ -209,6 +209,12 @@ decrypt() {
     volume fetch "$path" /plain/decrypted.backup --identity - >/dev/null
 }
 
+# Warns if the backup that `sender` has at `path` is of another history than that host's backups.
+compare_history() {
+  job "${sender[@]}" --user 0 --mount "$(backups_mount)" "$tool" \
+    volume compare "$path" --backup-dir /backups
+}
+
 restore() {
   local path reading
   receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$scratch/fetched")")
@@ -217,6 +223,7 @@ restore() {
     send_from_here "$file"
   elif [[ $file == s3://* ]]; then
     [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || refuse "the stack has no bucket: give deploy/up.sh --backup-url and --s3 first"
+    managers_job "$(this_host)" "$tool" volume compare "$file"
     managers_job "${receiver[@]}" "$tool" volume fetch "$file" /files/fetched >/dev/null
     send_from_here "$scratch/fetched"
   else
@@ -226,6 +233,7 @@ restore() {
     sender=("$holder" --user 0)
     if [[ -n $identity ]]; then
       job "${sender[@]}" --mount "$(backups_mount)" "$tool" backups "$path" >/dev/null
+      compare_history
       carry "$path" /files/fetched
       send_from_here "$scratch/fetched"
     fi
@@ -236,6 +244,7 @@ restore() {
   fi
   reading=(job "${sender[@]}" --mount "$(backups_mount)" "$tool")
   "${reading[@]}" volume check "$path"
+  compare_history
   check_all_hosts
   if [[ -z $is_confirmed ]]; then
     "${reading[@]}" backups "$path"

@@ -225,6 +225,8 @@ restore() {
   [[ -z $(telegraph-manager volume describe "$data") ]] || fail "nothing was restored, because $data has data. To keep it, leave out
 --restore. To give it up, run 'systemctl stop telegraph-manager', and move its contents away"
   if [[ $backup == s3://* || -n $identity ]]; then
+    # Only the name of the original shows its history.
+    with_s3 telegraph-manager volume compare "$backup"
     with_s3 telegraph-manager volume fetch "$backup" "$scratch/fetched.backup" ${identity:+"--identity=$identity"} >/dev/null
     backup=$scratch/fetched.backup
   fi

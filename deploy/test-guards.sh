@@ -47,6 +47,19 @@ test_a_host_without_backups_does_not_fail_the_list() {
   at_a=empty at_b=empty ends 1 'No backup was found' "$work/data.sh" list
 }
 
+test_a_restore_warns_of_another_history_before_it_asks() {
+  mock_job() { [[ $* != *'volume compare '*wrong* ]] || echo 'ANOTHER HISTORY' >&2; }
+  export -f mock_job
+  export TELEGRAPH_BACKUP_URL=s3://bucket
+  local file warned='ANOTHER HISTORY.*Confirm with --yes'
+  touch "$work/wrong.backup"
+  for file in {"$work",b:/backups,s3://bucket}/wrong.backup; do
+    ends 2 "$warned" "$work/data.sh" restore "$file"
+  done
+  ends 2 "$warned" "$work/data.sh" restore b:/backups/wrong.backup.age --identity -
+  ends 2 '^This stops all managers' "$work/data.sh" restore b:/backups/right.backup
+}
+
 for name in $(compgen -A function test_); do
   ("$name")
   echo "ok  $name"

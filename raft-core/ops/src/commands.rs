@@ -11,7 +11,7 @@ pub mod certs;
 mod maintenance;
 pub mod member;
 pub mod particulars;
-mod restore;
+pub mod restore;
 
 use std::path::PathBuf;
 use std::process::ExitCode;

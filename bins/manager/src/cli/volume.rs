@@ -10,6 +10,8 @@ use clap::Subcommand;
 use raft_core::Tls;
 use raft_core_ops::backup::source::{IdentityFlag, Input};
 use raft_core_ops::backup::transfer;
+use raft_core_ops::commands::restore::CompareArgs;
+use telegraph_service::operator::particulars::MANAGER;
 use telegraph_service::operator::{survivors, volume};
 use tokio::net::TcpListener;
 
@@ -45,6 +47,8 @@ pub(crate) enum VolumeCommand {
         /// The backup.
         file: PathBuf,
     },
+    /// Warn, and ask at a terminal, if a backup is of another history than those near it.
+    Compare(CompareArgs),
     /// Copy a backup to a new file. With --identity, an encrypted one is decrypted.
     Fetch {
         /// A file, an s3:// URL, or - for standard input.
@@ -108,6 +112,7 @@ pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
             Input::open(&file).await?.check_key(None)?;
             volume::check_backup(&file)?;
         }
+        VolumeCommand::Compare(args) => args.run(&MANAGER).await?,
         VolumeCommand::Send { file, address, remove, settings } => {
             let tls = credentials(&settings)?;
             let sent = transfer::send(&file, TcpListener::bind(address).await?, &tls).await;

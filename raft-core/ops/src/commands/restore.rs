@@ -51,6 +51,27 @@ pub struct RecoverArgs<D: Destination> {
     destination: D,
 }
 
+/// Arguments of a script that restores a copy, which has lost the original's name and neighbours.
+#[derive(Debug, Args)]
+pub struct CompareArgs {
+    /// A backup's file or s3:// URL.
+    file: PathBuf,
+    /// Directory with further backups.
+    #[arg(long, value_name = "DIR")]
+    backup_dir: Option<PathBuf>,
+    #[command(flatten)]
+    confirmation: Confirmation,
+}
+
+impl CompareArgs {
+    /// Warns and asks as `restore` does. A backup that it cannot open is judged by its name.
+    pub async fn run(&self, of: &Particulars) -> anyhow::Result<()> {
+        let backup = Backup::read(&self.file, of.content).ok();
+        let doubt = backup.and_then(|it| it.doubt(self.backup_dir.as_deref(), of.content));
+        confirm_choice(&self.file, doubt, self.confirmation).await
+    }
+}
+
 impl<D: Destination> RestoreArgs<D> {
     pub(super) async fn run(&self, of: &Particulars) -> anyhow::Result<ExitCode> {
         let NewNode { config, attempt, backup_dir } = self.destination.read(of.program)?;
@@ -62,12 +83,8 @@ impl<D: Destination> RestoreArgs<D> {
         let identity = self.identity.read(&self.file)?;
         let plain = PlainFile::of(&self.file, identity, &config.data_dir).await?;
         let backup = Backup::read(&plain.path, of.content)?.named(&self.file);
-        let mut doubts = Vec::from_iter(backup.doubt(backup_dir.as_deref(), of.content));
-        doubts.extend(source::doubt(&self.file).await);
-        if !doubts.is_empty() {
-            warning(&doubts.join(" "));
-            self.confirmation.ask("The service will have only what this backup holds.")?;
-        }
+        let doubt = backup.doubt(backup_dir.as_deref(), of.content);
+        confirm_choice(&self.file, doubt, self.confirmation).await?;
         // This follows the question, during which another cluster may have started.
         let wanted = wanted(config.clone(), attempt);
         Box::pin(self.rivals.check(of.program, &config, &plain.path, &wanted)).await?;
@@ -129,6 +146,21 @@ impl<D: Destination> RecoverArgs<D> {
         }
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Warns, and asks at a terminal, if the content or the name of a backup suggests a wrong choice.
+async fn confirm_choice(
+    file: &Path,
+    doubt_of_content: Option<String>,
+    confirmation: Confirmation,
+) -> anyhow::Result<()> {
+    let mut doubts = Vec::from_iter(doubt_of_content);
+    doubts.extend(source::doubt(file).await);
+    if doubts.is_empty() {
+        return Ok(());
+    }
+    warning(&doubts.join(" "));
+    confirmation.ask("The service will have only what this backup holds.")
 }
 
 fn record(of: &Particulars, data_dir: &Path, act: &'static str, subject: String) {

@@ -97,6 +97,9 @@ fn the_backups_of_a_reinstallation_stand_out_although_it_has_the_same_cluster_id
             terminal.see("Continue?").keys("n\r");
             assert!(terminal.ends() == Some(1) && !site.path("n1").exists());
             site.ends(&restore, 0, words);
+            if site.kind == Kind::Manager {
+                site.ends(&format!("volume compare {file}"), 0, words);
+            }
             fs::remove_dir_all(site.path("n1")).unwrap();
         }
 

@@ -103,6 +103,23 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
 }
 
 #[test]
+fn a_script_learns_of_a_longer_history_without_opening_a_backup() {
+    let site = Site::new(Kind::Manager);
+    let long = "backups/00000000000000aa/20270101T120000Z-T5-I77.backup.age";
+    let short = "backups/00000000000000bb/20270102T120000Z-T1-I9.backup.age";
+    for file in [long, short].map(|it| site.path(it)) {
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, "age-encryption.org/v1").unwrap();
+    }
+    assert!(!site.ends(&format!("volume compare {long}"), 0, "").contains("ANOTHER"));
+    let compare = format!("volume compare {short}");
+    site.ends(&compare, 0, "ANOTHER HISTORY");
+    let terminal = Terminal::start(&site.command(&compare));
+    terminal.see("Continue?").keys("n\r");
+    assert_eq!(terminal.ends(), Some(1));
+}
+
+#[test]
 fn an_empty_variable_does_not_turn_off_the_encryption_in_the_file_of_settings() {
     with_both(|site| {
         fs::write(site.path("own.toml"), format!("backup-recipients = '{PUBLIC}'")).unwrap();
