@@ -158,9 +158,25 @@ backups() (
 # Deletes the data of managers that have ended on this host: `delete_data manager-4 manager-5`. Docker
 # keeps ended containers, which hold their volumes.
 delete_data() {
+  check_unneeded "$@" || return
   wait_until "the ended containers to go" remove_ended
   docker volume rm "${@/#/${stack}_}" >/dev/null ||
     refuse "a volume that is missing here may be on another host, with its data. deploy/data.sh restores on all hosts"
+}
+
+# Fails if running managers lack their quorum, and miss one of these members. Those that are being
+# stopped do not count, because a restore or a recovery begins like that.
+check_unneeded() {
+  local name status
+  [[ -n $(running_voters 2>/dev/null) ]] || return 0
+  status=$(manager status 2>/dev/null </dev/null) || true
+  [[ $status == *'too few: no quorum'* ]] || return 0
+  for name; do
+    [[ $name != manager* ]] || ! grep --quiet "^$name  *away " <<<"$status" ||
+      refuse "Nothing was deleted, because the cluster has no quorum, and $name could bring it" \
+        "back. Scale the managers up again. To restore or recover instead, first scale them" \
+        "all to 0." || return
+  done
 }
 
 # Fails while Swarm is removing one of them itself.

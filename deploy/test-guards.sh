@@ -60,6 +60,20 @@ test_a_restore_warns_of_another_history_before_it_asks() {
   ends 2 '^This stops all managers' "$work/data.sh" restore b:/backups/right.backup
 }
 
+test_data_that_could_bring_the_quorum_back_is_not_deleted() {
+  # shellcheck source=/dev/null
+  source "$work/common.sh"
+  local running=manager-1 voters='3, 1 answer, too few: no quorum'
+  running_voters() { echo "$running"; }
+  manager() { printf '%s\n' {manager-2,public-1}'  away  -' "voters    $voters"; return 3; }
+  ends 1 'manager-2 could bring it back' delete_data manager-9 manager-2
+  [[ ! -e $work/volume-calls ]]
+  ends 0 '^$' delete_data manager-9 public-1
+  running='' ends 0 '^$' delete_data manager-2
+  voters='3, 2 answer, none of them may fail' ends 0 '^$' delete_data manager-2
+  [[ $(grep -c '^volume rm' "$work/volume-calls") == 3 ]]
+}
+
 for name in $(compgen -A function test_); do
   ("$name")
   echo "ok  $name"
