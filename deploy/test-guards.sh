@@ -74,6 +74,20 @@ test_data_that_could_bring_the_quorum_back_is_not_deleted() {
   [[ $(grep -c '^volume rm' "$work/volume-calls") == 3 ]]
 }
 
+test_a_volume_on_kubernetes_is_examined_while_the_others_exist() {
+  jq() { cat >/dev/null; echo 0; }
+  kubectl() {
+    case $* in
+      'get pvc'*) echo data-seats-0 ;;
+      run*) echo 'The log of this node ends at T5-I41'; return 1 ;;
+    esac
+  }
+  export -f jq kubectl
+  ends 1 'ends at T5-I41' "$scripts/kubernetes/revive.sh" seats-1 recover
+  ends 1 'old cluster.*POD recover$' "$scripts/kubernetes/revive.sh" seats-1 recover --accept-loss
+  ends 1 'old cluster' "$scripts/kubernetes/revive.sh" seats-1 restore -
+}
+
 for name in $(compgen -A function test_); do
   ("$name")
   echo "ok  $name"

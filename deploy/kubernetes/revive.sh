@@ -4,9 +4,10 @@
 #
 #   revive.sh POD restore s3://BUCKET/OBJECT --identity - <KEY
 #   revive.sh POD recover --accept-loss
+#   revive.sh POD recover    only shows where its log ends; run it before you delete other volumes
 set -euo pipefail
 if [[ ${1:-} != ?*-[0-9]* || ! ${2:-} =~ ^(restore|recover)$ ]]; then
-  sed -n '2,6s/^# \{0,1\}//p' "$0" >&2
+  sed -n '2,7s/^# \{0,1\}//p' "$0" >&2
   exit 2
 fi
 member=$1 name=${1%-*} claim=data-$1
@@ -25,7 +26,9 @@ pods=$(kubectl get pods --selector "$selector" --output name)
 [[ $(extract .spec.replicas) == 0 && -z $pods ]] ||
   refuse "$name is running. Scale it to 0 replicas, and wait until its pods are gone."
 others=$(kubectl get pvc --selector "$selector" --field-selector "metadata.name!=$claim" --output name)
-[[ -z $others ]] || refuse "these volumes could bring the old cluster back beside the new one: ${others//$'\n'/ }"
+[[ -z $others || $* == recover ]] ||
+  refuse "these volumes could bring the old cluster back beside the new one: ${others//$'\n'/ }." \
+    "Before you delete one, see what it holds: $0 POD recover"
 
 # The claim may be left from a failed attempt. `restore` refuses it if it has data.
 if [[ -z $(kubectl get pvc "$claim" --ignore-not-found --output name) ]]; then
