@@ -9,6 +9,7 @@ use raft_core::offline::preflight::{certificate_expiry, disk_speed};
 use raft_core_disk::{Disk as _, RealDisk};
 use raft_core_net::descriptors;
 
+use crate::backup::location::backups_below;
 use crate::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 use crate::doctor::system;
 use crate::program::Program;
@@ -36,6 +37,7 @@ pub(super) fn examine(
         ("memory", memory(LITTLE_MEMORY + data_memory)),
     ];
     findings.extend(replaced(&node.data_dir).into_iter().map(|it| ("replaced", it)));
+    findings.extend(backups_inside(&node.data_dir).map(|it| ("backups", it)));
     findings
 }
 
@@ -100,6 +102,17 @@ fn replaced(data_dir: &Path) -> Vec<Finding> {
     folders.iter().map(describe).collect()
 }
 
+/// Names a backup that would be lost with the data. The one that `recover` leaves is meant to be.
+fn backups_inside(data_dir: &Path) -> Option<Finding> {
+    let all = backups_below(data_dir).ok()?;
+    let file = all.iter().find(|it| !it.ends_with("recovery.backup"))?;
+    Some(Doubtful(format!(
+        "{} lies in the data directory, which must be emptied before a restore. Move all backups \
+         out of it, and keep --backup-dir outside it too",
+        file.display()
+    )))
+}
+
 /// Returns the bytes of a file, or of all readable ones below a folder. Links are not followed.
 fn size(entry: &DirEntry) -> u64 {
     match entry.metadata() {
@@ -162,6 +175,18 @@ fn memory(needed: u64) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_backup_in_the_data_directory_is_named_unless_a_recovery_left_it() {
+        let data = tempfile::tempdir().unwrap();
+        let folder = data.path().join("folder");
+        std::fs::create_dir(&folder).unwrap();
+        std::fs::write(folder.join("recovery.backup"), "").unwrap();
+        assert!(backups_inside(data.path()).is_none());
+        std::fs::write(folder.join("daily.backup"), "").unwrap();
+        let found = backups_inside(data.path());
+        assert!(matches!(found, Some(Doubtful(it)) if it.contains("daily.backup lies in")));
+    }
 
     #[test]
     fn data_that_was_set_aside_is_named_with_its_size() {
