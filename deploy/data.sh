@@ -91,18 +91,31 @@ back_up() {
   docker run --rm --network none "${receiver[@]:1}" --workdir /files "$tool" backups -- "${file##*/}"
 }
 
+# Runs a command that lists the backups of a place, which may have none: `listing PLACE COMMAND...`.
+listing() {
+  local said line code=0
+  { said=$("${@:2}" 2>&1 >&3) || code=$?; } 3>&1
+  [[ $said != *'no backup was found'* ]] || { echo "$1 has no backup." >&2; return; }
+  [[ -z $said ]] || while read -r line; do echo "$1: $line" >&2; done <<<"$said"
+  return "$code"
+}
+
 list_at() {
   local name
-  [[ $1 != s3://* ]] || { managers_job "$(this_host)" "$tool" backups "$1"; return; }
-  name=$(host_name "$1")
-  { job "$1" --user 0 --mount "$(backups_mount)" "$tool" backups /backups 2>&1 >&3 | sed "s/^/$name: /" >&2; } 3>&1 |
-    sed --unbuffered "s| /backups/| $name:/backups/|"
+  if [[ $1 == s3://* ]]; then
+    listing "$1" managers_job "$(this_host)" "$tool" backups "$1"
+  else
+    name=$(host_name "$1")
+    listing "$name" job "$1" --user 0 --mount "$(backups_mount)" "$tool" backups /backups |
+      sed --unbuffered "s| /backups/| $name:/backups/|"
+  fi
 }
 
 list() {
   [[ -z $absent ]] || echo "warning: these hosts cannot be asked: $absent" >&2
   in_parallel "$hosts"$'\n'"${TELEGRAPH_BACKUP_URL:-}" list_at |
-    sed -E 's/^(intact|stored) +(.*)/~\2\t&/' | LC_ALL=C sort | cut -f 2-
+    sed -E 's/^(intact|stored) +(.*)/~\2\t&/' | LC_ALL=C sort | cut -f 2- |
+    { grep --text . || refuse "No backup was found. To make one, run: deploy/data.sh backup FILE"; }
 }
 
 # Prints each service with the number of tasks that it gets afterwards.
@@ -196,6 +209,12 @@ decrypt() {
     volume fetch "$path" /plain/decrypted.backup --identity - >/dev/null
 }
 
+# Warns if the backup that `sender` has at `path` is of another history than that host's backups.
+compare_history() {
+  job "${sender[@]}" --user 0 --mount "$(backups_mount)" "$tool" \
+    volume compare "$path" --backup-dir /backups
+}
+
 restore() {
   local path reading
   receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$scratch/fetched")")
@@ -204,6 +223,7 @@ restore() {
     send_from_here "$file"
   elif [[ $file == s3://* ]]; then
     [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || refuse "the stack has no bucket: give deploy/up.sh --backup-url and --s3 first"
+    managers_job "$(this_host)" "$tool" volume compare "$file"
     managers_job "${receiver[@]}" "$tool" volume fetch "$file" /files/fetched >/dev/null
     send_from_here "$scratch/fetched"
   else
@@ -213,6 +233,7 @@ restore() {
     sender=("$holder" --user 0)
     if [[ -n $identity ]]; then
       job "${sender[@]}" --mount "$(backups_mount)" "$tool" backups "$path" >/dev/null
+      compare_history
       carry "$path" /files/fetched
       send_from_here "$scratch/fetched"
     fi
@@ -223,6 +244,7 @@ restore() {
   fi
   reading=(job "${sender[@]}" --mount "$(backups_mount)" "$tool")
   "${reading[@]}" volume check "$path"
+  compare_history
   check_all_hosts
   if [[ -z $is_confirmed ]]; then
     "${reading[@]}" backups "$path"
