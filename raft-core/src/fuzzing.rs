@@ -13,8 +13,10 @@ use crate::formation::hello;
 use crate::formation::peer::Peer;
 use crate::formation::promise::Promises;
 use crate::identity::high_water::{HighWaterMark, LostEntries};
+use crate::identity::time_floor::TimeFloor;
 use crate::identity::{DataDir, clock_gap};
 use crate::runtime::random::SystemRandom;
+pub use crate::storage::replies::fuzzing::reply_file;
 
 /// Reads the answer to a hello. A node that it describes is passed on unchanged.
 pub fn hello_reply(reply: &proto::HelloReply) -> bool {
@@ -34,9 +36,11 @@ pub fn data_directory(disk: &Arc<dyn Disk>, config: &Config) -> bool {
         let promised = Promises::open(&directory.files, false)?.given();
         let gap_ms = clock_gap::read(&directory.files);
         clock_gap::write(&directory.files, gap_ms).expect("the disk works");
+        let floor = TimeFloor::read(&directory.files).unwrap_or_default();
+        floor.note(&directory.files).expect("the disk works");
         let (known, mark) =
             (directory.incarnations()?.all(), HighWaterMark::read(&directory.files));
-        Ok::<_, StartError>((directory.identity, known, mark, promised, gap_ms))
+        Ok::<_, StartError>((directory.identity, known, mark, promised, gap_ms, floor))
     };
     let Ok(first) = start() else { return false };
     assert_eq!(start().expect("a start leaves files that the next one accepts"), first);

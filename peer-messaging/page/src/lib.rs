@@ -52,6 +52,9 @@ use crate::app::App;
 pub use crate::app::{Remote, Settings};
 use crate::hosting::End;
 pub use crate::hosting::host;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub use crate::push::fuzzing;
 pub use crate::push::services::{InvalidPushServices, PushServices};
 pub use crate::remote::preview::write_preview;
 pub use crate::server::Event;

@@ -2,6 +2,8 @@
 //! which a push service knows this client (RFC 8292). `remote/ringing.rs` decides when to send.
 
 pub(crate) mod encryption;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
 pub(crate) mod request;
 pub(crate) mod services;
 pub(crate) mod signer;

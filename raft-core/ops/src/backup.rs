@@ -10,6 +10,8 @@ pub mod catalogue;
 #[cfg(feature = "s3")]
 mod credentials;
 pub mod encryption;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
 pub(crate) mod inventory;
 pub mod location;
 pub(crate) mod output;

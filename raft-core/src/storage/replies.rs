@@ -15,6 +15,8 @@
 //! 4. Applying never waits for a sync. The files are synced before a snapshot is written, and at
 //!    shutdown.
 
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 pub(crate) mod record;
 mod segments;
 

@@ -3,6 +3,7 @@
 mod accounts;
 mod archive;
 mod backup;
+mod backup_names;
 mod data_directory;
 mod host;
 mod local;
@@ -12,9 +13,11 @@ mod messenger;
 mod pasted;
 mod peers;
 mod photo;
+mod push;
 mod records;
 mod relay;
 mod replies;
+mod reply_file;
 mod rest;
 mod samples;
 mod small;
@@ -45,7 +48,7 @@ const fn target(
 }
 
 pub(crate) static TARGETS: &[Target] = &[
-    target("wire", 15000, wire::seeds, wire::run),
+    target("wire", 11000, wire::seeds, wire::run),
     target("typed", 9000, typed::seeds, typed::run),
     target("member", 20, member::seeds, member::run),
     target("replies", 3, replies::seeds, replies::run),
@@ -53,6 +56,8 @@ pub(crate) static TARGETS: &[Target] = &[
     target("log", 2000, log::seeds, log::run),
     target("snapshot", 1500, snapshot::seeds, snapshot::run),
     target("backup", 300, backup::seeds, backup::run),
+    target("backup-names", 1000, backup_names::seeds, backup_names::run),
+    target("reply-file", 2000, reply_file::seeds, reply_file::run),
     target("data-directory", 1000, data_directory::seeds, data_directory::run),
     target("tables", 500, tables::seeds, tables::run),
     target("host", 3000, host::seeds, host::run),
@@ -80,4 +85,5 @@ pub(crate) static TARGETS: &[Target] = &[
     target("text", 2900, local::text_seeds, local::text_run),
     target("pasted", 4000, pasted::seeds, pasted::run),
     target("photo", 5000, photo::seeds, photo::run),
+    target("push", 1000, push::seeds, push::run),
 ];

@@ -79,7 +79,7 @@ fn client(is_local: bool) -> reqwest::Result<Client> {
 }
 
 /// Parses the header `Retry-After`, which has seconds or a date.
-fn parse_pause(text: &str) -> Option<Duration> {
+pub(super) fn parse_pause(text: &str) -> Option<Duration> {
     let pause = text.parse().ok().map(Duration::from_secs).or_else(|| {
         let end_ms = chrono::DateTime::parse_from_rfc2822(text).ok()?.timestamp_millis();
         u64::try_from(end_ms).ok()?.checked_sub(unix_ms()).map(Duration::from_millis)

@@ -1,11 +1,13 @@
 //! A backup file, verified and restored. The parts are its head, the sessions and the image of its
 //! snapshot, and its entries.
 
-use std::fs;
+use std::path::Path;
+use std::{fs, io};
 
 use prost::Message as _;
 use raft_core::membership::Member;
 use raft_core::offline::backup::{Tail, backup, verify_backup};
+use raft_core::offline::contents::{BackupContents, BackupOrigin};
 use raft_core::offline::log::verify_log;
 use raft_core::offline::restore::{Restore, restore};
 use sha2::{Digest as _, Sha256};
@@ -20,7 +22,9 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     let directory = tempfile::tempdir().expect("there is room for temporary files");
     let [from, data_dir, again] = ["from", "data", "again"].map(|it| directory.path().join(it));
     fs::write(&from, input.damaged(build(&input))).expect("there is room for temporary files");
+    let commands = count_commands(&from);
     let Ok(summary) = verify_backup(&from) else { return false };
+    assert!(commands.expect("a verified backup can be inspected") <= summary.entries);
     let members = vec![Member::new(1, "host:1")];
     let plan = Restore { data_dir: data_dir.clone(), node_id: 1, members, attempt: 0 };
     if restore(&from, &plan).is_err() {
@@ -30,6 +34,21 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     let second = backup(&data_dir, &again, Tail::Committed).expect("a restored node has a backup");
     assert_eq!((second.last, second.entries), (summary.last, summary.entries));
     true
+}
+
+/// Reads a backup as `backups` and `log --proposed` do. The latter does not verify it first.
+fn count_commands(file: &Path) -> Option<u64> {
+    let origin = BackupOrigin::of(file).ok()?;
+    assert!(!origin.is_foreign_to(&origin));
+    let mut contents = BackupContents::open(file).ok()?;
+    if let Some(mut image) = contents.image().ok()? {
+        io::copy(&mut image, &mut io::sink()).ok()?;
+    }
+    let mut count = 0;
+    while contents.next_command().ok()?.is_some() {
+        count += 1;
+    }
+    Some(count)
 }
 
 /// Builds the file. Counts and positions that the head leaves out are those of the content.

@@ -9,7 +9,7 @@ use raft_core_disk::sim::SimDisk;
 
 use crate::input::{Input, seed};
 
-const NAMES: [&str; 10] = [
+const NAMES: [&str; 11] = [
     "identity",
     "starts",
     "peers",
@@ -18,6 +18,7 @@ const NAMES: [&str; 10] = [
     "lost",
     "seen",
     "clock",
+    "log-time",
     "promise",
     "retired",
 ];
@@ -47,6 +48,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         "had 1 7\n".into(),
         format!("cluster {id}\n"),
         "gap -86400000\n".into(),
+        "reached 2000\napplied 1000\n".into(),
     ];
     vec![seed(0, &files), Input::of(0, &files[..3]).damageable(b'c')]
 }

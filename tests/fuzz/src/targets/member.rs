@@ -140,7 +140,8 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         7,
         proto::ProposeStreamRequest { caller: None, commands: [0, 1, 1].map(tagged).to_vec() },
     );
-    let commands = (0..).zip(samples::engine_commands());
+    let commands =
+        (0..).zip(samples::engine_commands().into_iter().chain(samples::keyed_commands()));
     let commands =
         commands.map(|(tag, it)| proto::TaggedCommand { command: Some(it), ..tagged(tag) });
     let switch = of(7, proto::ProposeStreamRequest { caller: None, commands: commands.collect() });
@@ -166,6 +167,11 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
             ..Default::default()
         }),
         log_clock_unix_ms: 2000,
+        audit: Some(proto::AuditRequest {
+            window: Some(proto::AuditWindow { since: 1, upto: 4 }),
+            fenced_epoch: Some(1),
+            lifts_fence: false,
+        }),
         ..samples::append()
     };
     let transfer =

@@ -5,7 +5,7 @@ use prost::Message as _;
 use telegraph_proto::raft as proto;
 
 use crate::input::{Input, seed};
-use crate::targets::samples::{all_entries, at, snapshot_meta};
+use crate::targets::samples::{all_entries, at, snapshot_meta, term_gaps};
 
 pub(crate) fn run(bytes: &[u8]) -> bool {
     let input = Input::read(bytes);
@@ -24,6 +24,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         [b"time".to_vec(), 900_u64.to_be_bytes().to_vec()],
         [b"version".to_vec(), 2_u32.to_be_bytes().to_vec()],
         [b"history".to_vec(), (9_u128 << 64 | 5).to_be_bytes().to_vec()],
+        [b"term-gaps".to_vec(), term_gaps().encode_to_vec()],
         [b"noted".to_vec(), position],
         [[&b"skip/"[..], &8_u64.to_be_bytes()].concat(), vec![1]],
         [[&b"session/"[..], &[7; 16]].concat(), session.encode_to_vec()],

@@ -80,6 +80,23 @@ pub(crate) fn session_table() -> Vec<u8> {
     proto::SessionTable { sessions: vec![session] }.encode_to_vec()
 }
 
+/// Returns [`session_table`] behind a table of keys with the rules of 0.1.2. Its only key has the
+/// hash of a request.
+pub(crate) fn keys_and_sessions() -> Vec<u8> {
+    let mut table = vec![0];
+    table.extend([(1 << 31) | 100, 300].map(u32::to_be_bytes).concat());
+    table.extend([31, 1, 50].map(u64::to_be_bytes).concat());
+    table.extend([8; 16]);
+    table.extend([(1 << 63) | 800, 1, 3, 77].map(u64::to_be_bytes).concat());
+    table.extend(b"\0\x04done");
+    table.extend(session_table());
+    table
+}
+
+pub(crate) fn term_gaps() -> proto::TermGaps {
+    proto::TermGaps { gaps: vec![proto::TermGap { last: at(0), next_term: 1 }] }
+}
+
 /// Returns the head of a snapshot up to entry 9, without the fields that [`fit`] sets.
 pub(crate) fn snapshot_meta() -> proto::SnapshotMeta {
     let membership = proto::StoredMembership { position: at(0), membership: Some(membership()) };
@@ -91,6 +108,7 @@ pub(crate) fn snapshot_meta() -> proto::SnapshotMeta {
         time_unix_ms: 900,
         command_version: 1,
         history_sum: Some(5),
+        term_gaps: Some(term_gaps()),
         ..Default::default()
     }
 }
@@ -120,10 +138,30 @@ pub(crate) fn engine_commands() -> [proto::Command; 2] {
     })
 }
 
-/// Returns [`entries`], followed by those of [`engine_commands`].
+/// Returns the switch to the rules of 0.1.2. After an outage, a key follows with its request, with
+/// the same one again, and with another.
+pub(crate) fn keyed_commands() -> [proto::Command; 4] {
+    let rules =
+        proto::Session { client_id: vec![0; 16].into(), enables_rules: 2, ..Default::default() };
+    let switch = proto::Command { session: Some(rules), payload: Bytes::new(), ..command(0) };
+    let keyed = |hash| {
+        let session = Some(proto::Session {
+            client_id: vec![8; 16].into(),
+            sequence: 1,
+            lowest_unacknowledged: 1,
+            is_key: true,
+            request_hash: Some(hash),
+            ..Default::default()
+        });
+        proto::Command { session, time_unix_ms: 3000, serving_since_unix_ms: 2000, ..command(1) }
+    };
+    [switch, keyed(77), keyed(77), keyed(78)]
+}
+
+/// Returns [`entries`], followed by those of [`engine_commands`] and [`keyed_commands`].
 pub(crate) fn all_entries(first: u64) -> Vec<Bytes> {
     let mut all = entries(first);
-    for command in engine_commands() {
+    for command in engine_commands().into_iter().chain(keyed_commands()) {
         let (position, payload) = (at(first + all.len() as u64), Some(Payload::Command(command)));
         all.push(proto::Entry { position, payload }.encode_to_vec().into());
     }

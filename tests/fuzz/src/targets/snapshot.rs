@@ -9,7 +9,7 @@ use raft_core_disk::sim::SimDisk;
 use telegraph_proto::raft::SnapshotMeta;
 
 use crate::input::Input;
-use crate::targets::samples::{fit, session_table, snapshot_meta};
+use crate::targets::samples::{fit, keys_and_sessions, session_table, snapshot_meta};
 
 pub(crate) fn run(bytes: &[u8]) -> bool {
     let input = Input::read(bytes);
@@ -31,5 +31,7 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let input = Input::of(4, [snapshot_meta().encode_to_vec(), session_table(), b"image".into()]);
-    vec![input.encode_to_vec(), input.damageable(b'R')]
+    let keyed =
+        Input::of(4, [snapshot_meta().encode_to_vec(), keys_and_sessions(), b"image".into()]);
+    vec![input.encode_to_vec(), keyed.encode_to_vec(), input.damageable(b'R')]
 }

@@ -5,8 +5,9 @@ use std::sync::LazyLock;
 
 use raft_core::{Context, StateMachine};
 use raft_core_types::codec::{self, Json};
-use raft_core_types::schema::Checksum;
+use raft_core_types::schema::{Checksum, StoredForm};
 use raft_core_types::typed_reply::TypedReply;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -29,6 +30,7 @@ pub(crate) enum Tree {
 }
 
 static CHECKSUM: LazyLock<Checksum> = LazyLock::new(Checksum::for_type::<Tree>);
+static FORM: LazyLock<StoredForm> = LazyLock::new(StoredForm::of::<Tree>);
 
 impl StateMachine for Map {
     type Command = Command;
@@ -48,12 +50,16 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     read_reply(bytes) | read_tree(bytes)
 }
 
-/// Any bytes have a checksum. What a leader accepts within its limits is the same without them.
+/// Any bytes have a checksum. What a leader accepts within its limits is the same without them,
+/// and `dump` writes nothing but JSON for it.
 fn read_tree(bytes: &[u8]) -> bool {
     let _ = CHECKSUM.of(bytes);
+    let mut json = Vec::new();
+    let dumped = FORM.write_json(&mut &*bytes, &mut json);
     let Some(Ok(tree)) = codec::within_limits(|| codec::decode::<Tree>(bytes)) else {
         return false;
     };
+    assert!(dumped.is_err() || serde_json::from_slice::<IgnoredAny>(&json).is_ok());
     assert_eq!(codec::decode::<Tree>(bytes).as_ref(), Ok(&tree));
     let encoded = codec::encode(&tree).expect("a decoded tree is encodable");
     assert_eq!(codec::decode::<Tree>(&encoded), Ok(tree));

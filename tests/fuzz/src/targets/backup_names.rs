@@ -1,0 +1,15 @@
+//! The names in a bucket, or in a directory of encrypted backups.
+
+pub(crate) fn run(bytes: &[u8]) -> bool {
+    str::from_utf8(bytes).is_ok_and(raft_core_ops::backup::fuzzing::listing)
+}
+
+pub(crate) fn seeds() -> Vec<Vec<u8>> {
+    let names = [
+        "0123456789abcdef/20270101T120000Z-T5-I77.backup.age",
+        "0123456789abcdef/20270102T120000Z-T5-I99.backup",
+        "0123456789abcdef/members/0123456789abcdef",
+        "0011223344556677/20270103T120000Z-T1-I2.backup",
+    ];
+    vec![names[0].into(), names.join("\n").into()]
+}
