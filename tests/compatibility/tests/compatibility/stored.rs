@@ -12,6 +12,7 @@ pub(crate) mod members;
 mod record;
 mod records;
 pub(crate) mod remote;
+mod retries;
 mod story;
 
 use std::fs;

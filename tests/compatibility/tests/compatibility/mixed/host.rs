@@ -12,7 +12,7 @@ fn a_host_is_rolled_back_until_its_upgrade_is_finished_and_keeps_its_keys() {
     let root = tempfile::tempdir().unwrap();
     let root = root.path();
     let data = root.join("data");
-    add_token(root);
+    add_token(root, Old);
     let operate = |programs: Programs, command: &[&str]| {
         let done = programs.run(PROGRAM, &[command, &["--data-dir", text(&data)]].concat());
         assert!(done.status.success(), "{}", shown(&done));

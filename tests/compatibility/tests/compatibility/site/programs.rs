@@ -59,6 +59,11 @@ impl Programs {
         self.run("telegraph-manager", &["help", "accept-clock"]).status.success()
     }
 
+    /// Returns `true` from 0.1.2 on, which also brought stored replies and push notifications.
+    pub(crate) fn hashes_requests(self) -> bool {
+        self.saves_clocks() && self.run("examples/seats", &["help", "upgrade"]).status.success()
+    }
+
     /// Returns `true` from 4261216 on, which also brought the relay, tables, packs and key limits.
     pub(crate) fn has_key_log(self) -> bool {
         self.run("telegraph-manager", &["help", "roster"]).status.success()

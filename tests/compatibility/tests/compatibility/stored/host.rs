@@ -29,24 +29,30 @@ fn a_host_knows_its_tokens_and_idempotency_keys() {
 }
 
 /// Creates the file `tokens`, and saves its only token as `token`.
-pub(crate) fn add_token(root: &Path) {
+pub(crate) fn add_token(root: &Path, programs: Programs) {
     let file = root.join("tokens");
-    let arguments = ["token", "add", "shop", "--allow", "commands", "--tokens", text(&file)];
-    let added = Programs::Old.run(PROGRAM, &arguments);
+    let arguments =
+        ["token", "add", "shop", "--allow", "commands,queries", "--tokens", text(&file)];
+    let added = programs.run(PROGRAM, &arguments);
     assert!(added.status.success(), "{}", shown(&added));
     fs::write(root.join("token"), added.stdout.trim_ascii()).unwrap();
 }
 
 impl Seats {
     pub(crate) fn start(root: &Path, programs: Programs) -> Seats {
+        Seats::start_with(root, programs, &[])
+    }
+
+    pub(super) fn start_with(root: &Path, programs: Programs, flags: &[String]) -> Seats {
         let address = free_address().to_string();
-        let arguments = vec![
+        let mut arguments = vec![
             "serve".into(),
             "--dev".into(),
             format!("--rest-listen={address}"),
             format!("--data-dir={}/data", root.display()),
             format!("--tokens={}/tokens", root.display()),
         ];
+        arguments.extend_from_slice(flags);
         fs::create_dir_all(root.join("logs")).unwrap();
         let mut process = programs.process(PROGRAM, arguments, root.join("logs/seats.log"), 0);
         process.start();
@@ -55,16 +61,20 @@ impl Seats {
 
     /// Buys a seat. The name is also the idempotency key.
     pub(crate) fn buy(&mut self, name: &str) -> Value {
-        let token = fs::read_to_string(self.root.join("token")).unwrap();
-        let url = format!("http://{}/v1/commands", self.address);
-        let (status, reply) = eventually("the host answers", || {
-            self.process.assert_running();
-            request::send(None, |client| {
-                let post = client.post(&url).bearer_auth(&token).header("idempotency-key", name);
-                post.json(&json!({ "Buy": { "name": name } }))
-            })
-        });
+        let (status, reply) = self.post("commands", name, &json!({ "Buy": { "name": name } }));
         assert_eq!(status, 200, "{reply}");
         serde_json::from_str::<Value>(&reply).unwrap()["value"].take()
+    }
+
+    /// Calls a route with an idempotency key, and returns the status and the body.
+    pub(super) fn post(&mut self, route: &str, key: &str, body: &Value) -> (u16, String) {
+        let token = fs::read_to_string(self.root.join("token")).unwrap();
+        let url = format!("http://{}/v1/{route}", self.address);
+        eventually("the host answers", || {
+            self.process.assert_running();
+            request::send(None, |client| {
+                client.post(&url).bearer_auth(&token).header("idempotency-key", key).json(body)
+            })
+        })
     }
 }

@@ -14,7 +14,9 @@ use crate::site::programs::printed;
 use crate::site::{Site, steps};
 use crate::stored::members::{Kind, Members, NEVER};
 use crate::stored::records::{Records, remove};
-use crate::stored::{answer, browser, formats, host, keys, remote, restore_managers, story};
+use crate::stored::{
+    answer, browser, formats, host, keys, remote, restore_managers, retries, story,
+};
 
 /// Keys whose values are not stored: wording, and the circumstances of one run.
 const NOT_STORED: [&str; 7] = [
@@ -50,6 +52,10 @@ fn a_release_is_recorded() {
         record_clock(&records);
         record_browser(&records);
         record_host(&records);
+    }
+    if Old.hashes_requests() {
+        pack(&records, "retries", retries::write(Old).path());
+        pack(&records, "push", browser::subscribe(Old).path());
     }
     record_messenger(&records);
     record_members(&records, Kind::Typed);
@@ -185,7 +191,7 @@ fn record_browser(records: &Records) {
 /// Records two purchases. The questions repeat them in the other order, and add a third.
 fn record_host(records: &Records) {
     let root = tempfile::tempdir().unwrap();
-    host::add_token(root.path());
+    host::add_token(root.path(), Old);
     let mut seats = host::Seats::start(root.path(), Old);
     let [_, second] = ["alice", "bob"].map(|name| seats.buy(name));
     seats.process.kill();

@@ -86,6 +86,17 @@ pub(super) fn for_each_release_with(name: &str, test: impl Fn(&Records)) {
     assert!(has_run, "no release has recorded {name}");
 }
 
+/// Checks data that the present programs have written, and the archive `name` of each release that
+/// has it. The steps are thus tested before any release has recorded them.
+pub(super) fn check_with_releases(name: &str, present: &TempDir, check: fn(&Path)) {
+    check(present.path());
+    for_each_release(|records| {
+        if records.archive(name).exists() {
+            check(records.unpack(name).path());
+        }
+    });
+}
+
 /// Removes keys at every depth.
 pub(super) fn remove(value: &mut Value, keys: &[&str]) {
     match value {

@@ -1,0 +1,94 @@
+//! What a hosted service stores from 0.1.2 on: the hashes of requests, replies, the jump of its
+//! term, the floor of log time, and encrypted backups of a running node.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+use telegraph_service::testing::{PATIENCE, free_address, shown, text, wait_until};
+use tempfile::TempDir;
+
+use crate::site::programs::Programs::{self, New};
+use crate::site::programs::printed;
+use crate::stored::host::{PROGRAM, Seats, add_token};
+use crate::stored::records::check_with_releases;
+
+/// A pair of keys from `age-keygen`, which only tests use.
+const PUBLIC: &str = "age130q55scsh3d7gcgaccu7hnr3pvyv8khm6tjc9h57deqhlwuacvfqjy6hx5";
+const PRIVATE: &str = "AGE-SECRET-KEY-18VC77GG9KHJK62960W828FKUWNA4T5W4NUC7GW9PRE0SYTXJP7WSMLWV3T";
+
+#[test]
+fn a_host_keeps_requests_replies_and_encrypted_backups() {
+    check_with_releases("retries", &write(New), |root| {
+        check_node(root);
+        check_backup(root);
+    });
+}
+
+/// Leaves the purchase of alice in a snapshot, and that of bob in the log behind it.
+pub(super) fn write(programs: Programs) -> TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path();
+    add_token(root, programs);
+    let mut seats = Seats::start(root, programs);
+    seats.buy("alice");
+    ask(programs, root, "backup --snapshot ~/snapshot.backup --json --data-dir ~/data");
+    seats.buy("bob");
+    assert!(seats.process.terminate().success());
+    assert!(root.join("data/log-time").exists());
+
+    let backups = root.join("backups");
+    fs::create_dir(&backups).unwrap();
+    let flags =
+        [format!("--backup-dir={}", text(&backups)), format!("--backup-recipients={PUBLIC}")];
+    let mut seats = Seats::start_with(root, programs, &flags);
+    wait_until("the first scheduled backup is there", PATIENCE, || {
+        seats.process.assert_running();
+        programs.run(PROGRAM, &["backups", text(&backups)]).status.success()
+    });
+    seats.process.kill();
+    directory
+}
+
+fn check_node(root: &Path) {
+    let mut seats = Seats::start(root, New);
+    for (seat, name) in ["alice", "bob"].into_iter().enumerate() {
+        let (status, reply) = seats.post("commands", name, &json!({ "Buy": { "name": "other" } }));
+        assert_eq!(status, 422, "{reply}");
+        assert_eq!(seats.buy(name), json!({ "Seat": seat }));
+    }
+    // No replay brings back the reply to a command in the snapshot.
+    assert_eq!(ask(New, root, "log --data-dir ~/data")[0]["reply"], json!({ "Seat": 0 }));
+    let query = json!({ "Holders": { "from": 0 } });
+    let (status, reply) = seats.post("queries?at_least=T1-I1", "query", &query);
+    assert_eq!(status, 410, "{reply}");
+    assert_eq!(seats.buy("carol"), json!({ "Seat": 2 }));
+}
+
+fn check_backup(root: &Path) {
+    let listed = ask(New, root, "backups ~/backups --json");
+    // A run across midnight has made two.
+    let backup = listed.get(0).unwrap_or(&listed);
+    assert!(backup["encrypted"] == true && backup["history"].is_string(), "{listed}");
+    fs::write(root.join("identity"), PRIVATE).unwrap();
+    let restore = format!(
+        "restore {} --identity ~/identity --data-dir ~/restored --bootstrap-expect 1 \
+         --name restored --advertise 127.0.0.1 --raft-listen {}",
+        backup["file"].as_str().unwrap().replace(text(root), "~"),
+        free_address()
+    );
+    let restored = New.run(PROGRAM, &words(root, &restore));
+    assert!(restored.status.success(), "{}", shown(&restored));
+    ask(New, root, "backup ~/restored.backup --json --data-dir ~/restored");
+    let state = ask(New, root, "dump --backup ~/restored.backup");
+    assert_eq!(state, json!({ "holders": ["alice", "bob"] }));
+}
+
+fn ask(programs: Programs, root: &Path, command: &str) -> Value {
+    printed(&programs.run(PROGRAM, &words(root, command)))
+}
+
+/// Splits a command line, in which `~` stands for `root`.
+fn words(root: &Path, command: &str) -> Vec<String> {
+    command.split(' ').map(|word| word.replace('~', text(root))).collect()
+}
