@@ -275,6 +275,7 @@ stage_releases() {
   tests/compatibility/mixed.sh
   need_nemesis
   tests/slow/hosted.sh --find-bugs
+  tests/slow/hosted.sh --upgrade
 }
 
 # Managers as processes on a network that is cut and renumbered.

@@ -3,11 +3,12 @@
 #
 #   hosted.sh [FIRST [COUNT]]   runs COUNT seeds (1) from FIRST (1) on, NEMESIS_JOBS (3) at a time
 #   hosted.sh --find-bugs       must find the split and the short backup of release 0.1.1
+#   hosted.sh --upgrade         upgrades from 0.1.1 and rolls back under load, in memory and on tables
 #
 # NEMESIS_PROGRAM names another build of tests/numbers.rs. nemesis.rs lists the other variables.
 set -euo pipefail
-if [[ ! $* =~ ^(--find-bugs|[0-9]+( [1-9][0-9]*)?)?$ ]]; then
-  sed -n '2,7s/^# \?//p' "$0" >&2
+if [[ ! $* =~ ^(--find-bugs|--upgrade|[0-9]+( [1-9][0-9]*)?)?$ ]]; then
+  sed -n '2,8s/^# \?//p' "$0" >&2
   exit 2
 fi
 [[ -z ${NEMESIS_PROGRAM:-} ]] || NEMESIS_PROGRAM=$(realpath -e "$NEMESIS_PROGRAM")
@@ -22,10 +23,11 @@ for name in faults numbers; do
 done
 "$work/faults" --quiet hosted::record::
 
-# Runs one seed. Shows all its output only if it fails.
+# Runs one seed of a test, by default the operator's. Shows all its output only if it fails.
 run() {
   local log=$work/$1.log
-  if NEMESIS_SEED=$1 "$work/faults" --ignored --nocapture a_hosted_service >"$log" 2>&1 && grep -q '^checked ' "$log"; then
+  if NEMESIS_SEED=$1 "$work/faults" --ignored --nocapture "${2:-a_hosted_service}" >"$log" 2>&1 &&
+    grep -q '^checked ' "$log"; then
     echo "seed $1 passes in $SECONDS s: $(grep '^checked ' "$log")"
   else
     cat "$log"
@@ -50,6 +52,14 @@ if [[ ${1:-} == --find-bugs ]]; then
   export NEMESIS_PROGRAM TMPDIR=$work
   finds restore-beside-cluster 'two clusters acknowledge writes'
   finds backups 'lacks acknowledged writes'
+elif [[ ${1:-} == --upgrade ]]; then
+  NEMESIS_RELEASE=$(tests/compatibility/build-release.sh c4f96467)/programs/examples/numbers
+  export NEMESIS_RELEASE NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers}
+  export NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
+  for state in memory tables; do
+    echo "state: $state"
+    NEMESIS_STATE=$state run "${NEMESIS_SEED:-1}" hosted_nodes_are_upgraded
+  done
 else
   export NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers} work
   export -f run

@@ -1,4 +1,5 @@
-//! The hosted service that the nemesis tests: a list of numbers in a table.
+//! The hosted service that the nemesis tests: a list of numbers in a table, or in memory if
+//! `NEMESIS_STATE` is `memory`.
 //!
 //! `build-release.sh` also builds this file against earlier releases, so it uses only what 0.1.1
 //! offers.
@@ -6,7 +7,8 @@
 use std::process::ExitCode;
 use std::time::{Duration, UNIX_EPOCH};
 
-use raft_core::{Config, Context, Node};
+use raft_core::query::Queries;
+use raft_core::{Config, Context, Node, StateMachine};
 use raft_core_host::Host;
 use raft_core_host::axum::routing::get;
 use raft_core_host::axum::{Json, Router};
@@ -57,6 +59,31 @@ impl RedbQueries for Numbers {
     }
 }
 
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct NumbersInMemory {
+    list: Vec<u64>,
+}
+
+impl StateMachine for NumbersInMemory {
+    type Command = Command;
+    type Reply = Reply;
+
+    fn apply(&mut self, Command::Append(number): Command, _: &Context) -> Reply {
+        self.list.push(number);
+        Reply::Place(self.list.len() as u64)
+    }
+}
+
+impl Queries for NumbersInMemory {
+    type Query = Query;
+    type Found = Vec<(u64, u64)>;
+
+    fn query(&self, Query::Last(count): Query) -> Self::Found {
+        let earlier = self.list.len().saturating_sub(count as usize);
+        (1..).zip(self.list.iter().copied()).skip(earlier).collect()
+    }
+}
+
 /// Lets snapshots and replacements happen within a short run.
 fn hurry(config: &mut Config) {
     config.snapshot_after_entries = 50;
@@ -83,6 +110,14 @@ fn describe(node: &Node) -> Json<Value> {
 }
 
 fn main() -> ExitCode {
+    if std::env::var("NEMESIS_STATE").is_ok_and(|it| it == "memory") {
+        return Host::memory::<NumbersInMemory>("numbers")
+            .configure(|builder, _| builder.configure(hurry))
+            .routes(|node, _| {
+                Router::new().route("/node", get(async move || describe(node.node())))
+            })
+            .run();
+    }
     Host::tables::<Numbers>("numbers")
         .configure(|builder, _| builder.configure(hurry))
         .routes(|node, _| Router::new().route("/node", get(async move || describe(node.node()))))

@@ -56,6 +56,11 @@ fn seed() -> u64 {
     seed
 }
 
+/// By default, the load is light, which leaves the processors to several runs at once.
+fn pause() -> Duration {
+    Duration::from_millis(setting("NEMESIS_PAUSE_MS").unwrap_or(600))
+}
+
 /// Chooses among the faults of all systems, and the kills and other faults of this one.
 fn chosen_faults<S: Target>(kills: &[Fault<S>], others: &[Fault<S>]) -> Vec<Fault<S>> {
     let kills = [&faults::kills(), kills].concat();
@@ -92,9 +97,7 @@ fn endure_all<S: Target>(site: &mut S, mut faults: Vec<Fault<S>>) {
 #[ignore = "needs root"]
 fn a_hosted_service_survives_faults_and_its_operator() {
     if isolated("nemesis::a_hosted_service_survives_faults_and_its_operator") {
-        // A light load leaves the processors to several runs at once.
-        let pause = Duration::from_millis(setting("NEMESIS_PAUSE_MS").unwrap_or(600));
-        let mut service = Service::new(seed(), pause);
+        let mut service = Service::new(seed(), pause());
         let faults = if env::var_os("NEMESIS_FAULTS").is_some() {
             chosen_faults(&[], INCIDENTS)
         } else {
@@ -104,6 +107,14 @@ fn a_hosted_service_survives_faults_and_its_operator() {
         };
         endure_all(&mut service, faults);
         service.finish();
+    }
+}
+
+#[test]
+#[ignore = "needs root and a release: hosted.sh --upgrade"]
+fn hosted_nodes_are_upgraded_and_rolled_back_under_load() {
+    if isolated("nemesis::hosted_nodes_are_upgraded_and_rolled_back_under_load") {
+        hosted::upgrade::run(seed(), pause());
     }
 }
 

@@ -13,3 +13,4 @@ mod operator;
 mod program;
 mod record;
 pub(crate) mod service;
+pub(crate) mod upgrade;

@@ -116,6 +116,11 @@ impl Callers {
         reply.is_ok()
     }
 
+    /// Lets a caller send a number again, as if the answer had been lost.
+    pub(super) fn repeat(&self, number: u64) {
+        self.unsettled.lock().unwrap().push(number);
+    }
+
     /// Reads the end of the list.
     pub(super) async fn read(&self, host: u8, count: u64) -> Option<List> {
         let by = self.member(host).await?;

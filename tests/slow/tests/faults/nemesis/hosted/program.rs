@@ -18,17 +18,32 @@ pub(super) const SPARE: u8 = 6;
 /// Host at which backups are tried. It knows no other host, and none knows it.
 pub(super) const TRIAL: u8 = 7;
 
+/// A build of the service. The operator's commands always come from the present one.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Build {
+    Present,
+    Release,
+}
+
+impl Build {
+    fn path(self) -> PathBuf {
+        let variable = match self {
+            Build::Present => "NEMESIS_PROGRAM",
+            Build::Release => "NEMESIS_RELEASE",
+        };
+        let path = env::var_os(variable).and_then(|it| std::fs::canonicalize(it).ok());
+        path.unwrap_or_else(|| panic!("{variable} names no file; hosted.sh sets it"))
+    }
+}
+
 pub(super) struct Program {
     /// The working directory of all hosts.
     pub(super) directory: TempDir,
-    path: PathBuf,
 }
 
 impl Program {
     pub(super) fn new() -> Program {
-        let path = env::var_os("NEMESIS_PROGRAM").expect("hosted.sh sets NEMESIS_PROGRAM");
-        let path = std::fs::canonicalize(path).expect("NEMESIS_PROGRAM names a file");
-        Program { directory: tempfile::tempdir().unwrap(), path }
+        Program { directory: tempfile::tempdir().unwrap() }
     }
 
     pub(super) fn file(&self, name: &str) -> PathBuf {
@@ -47,24 +62,27 @@ impl Program {
         self.volume(host).with_extension("log")
     }
 
-    pub(super) fn server(&self, host: u8) -> Process {
+    pub(super) fn server(&self, host: u8, build: Build) -> Process {
         let clock = Clock::of(self.directory.path(), host).install();
         let serve = "serve --no-auth --stop-wait 0s --request-timeout 1s";
-        Process::of(self.command(host, &clock, serve), self.log(host))
+        Process::of(self.command(host, build, &clock, serve), self.log(host))
     }
 
     /// Runs a command within another program, if `wrapper` names one. One that hangs ends with 124.
     pub(super) fn run(&self, host: u8, wrapper: &str, arguments: &str) -> Output {
         let wrapper = format!("timeout {} {wrapper}", RECOVERY.as_secs());
         let wrapper = Vec::from_iter(wrapper.split_whitespace().map(String::from));
-        self.command(host, &wrapper, arguments).stdin(Stdio::null()).output().unwrap()
+        self.command(host, Build::Present, &wrapper, arguments)
+            .stdin(Stdio::null())
+            .output()
+            .unwrap()
     }
 
     /// All commands at a host get its settings as variables, as they do in a container.
-    fn command(&self, host: u8, wrapper: &[String], arguments: &str) -> Command {
+    fn command(&self, host: u8, build: Build, wrapper: &[String], arguments: &str) -> Command {
         let mut command = clean_command("setpriv");
         command.args(["--pdeathsig", "KILL", "ip", "netns", "exec", &format!("host-{host}")]);
-        command.args(wrapper).arg(&self.path).args(arguments.split(' '));
+        command.args(wrapper).arg(build.path()).args(arguments.split(' '));
         command.current_dir(&self.directory);
         command.env("NUMBERS_DATA_DIR", self.data(host));
         command.env("NUMBERS_NAME", format!("node-{host}"));

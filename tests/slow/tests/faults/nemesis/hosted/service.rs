@@ -15,7 +15,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
 use super::callers::{Callers, View};
-use super::program::{Program, TRIAL};
+use super::program::{Build, Program, TRIAL};
 use super::record::{List, Member, Origin};
 use crate::nemesis::clock::{self, Clock};
 use crate::nemesis::supervisor::{FAILED, RECOVERY, RETIRED, Supervisor};
@@ -48,6 +48,10 @@ pub(crate) struct Service {
 impl Service {
     /// Starts the nodes, and callers that make a pause after each write and read.
     pub(crate) fn new(seed: u64, pause: Duration) -> Service {
+        Service::of(Build::Present, seed, pause)
+    }
+
+    pub(super) fn of(build: Build, seed: u64, pause: Duration) -> Service {
         let program = Program::new();
         Network::new(program.directory.path());
         clock::prepare();
@@ -56,7 +60,7 @@ impl Service {
         assert!(created.status.success(), "{created:?}");
         let mut supervisor = Supervisor::default();
         for host in 1..=TRIAL {
-            supervisor.add_stopped(host, program.server(host), program.data(host));
+            supervisor.add_stopped(host, program.server(host, build), program.data(host));
         }
         let mut service = Service {
             supervisor,
@@ -149,6 +153,12 @@ impl Service {
     /// Returns whether a node acknowledges a write.
     pub(super) fn append(&self, host: u8) -> bool {
         self.runtime.block_on(self.callers.append(host))
+    }
+
+    /// Waits until so many further writes are acknowledged.
+    pub(super) fn await_writes(&mut self, count: u64) {
+        let wanted = self.history().writes() + count;
+        self.wait("further writes", |service| service.history().writes() >= wanted);
     }
 
     pub(super) fn read_all(&mut self, host: u8) -> List {

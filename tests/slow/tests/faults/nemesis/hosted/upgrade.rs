@@ -1,0 +1,97 @@
+//! A rolling upgrade from release 0.1.1, a rollback, and a second upgrade that is finished. The
+//! callers go on throughout.
+
+use std::fs;
+use std::time::Duration;
+
+use telegraph_test_support::{PATIENCE, wait_until};
+
+use super::operator::Attempt::Whole;
+use super::program::Build;
+use super::service::Service;
+use crate::nemesis::faults;
+use crate::nemesis::target::{NODES, Target as _};
+
+pub(crate) fn run(seed: u64, pause: Duration) {
+    let mut service = Service::of(Build::Release, seed, pause);
+    // The release leaves a snapshot, and a log behind it.
+    service.await_writes(75);
+    for build in [Build::Present, Build::Release, Build::Present] {
+        roll(&mut service, build);
+    }
+    with_retry(&mut service, |service| {
+        wait_until("the upgrade is finished", PATIENCE, || finishes(service, NODES[0]));
+    });
+    with_retry(&mut service, |service| _ = faults::kill(service, &NODES));
+    service.finish();
+}
+
+/// Gives all nodes another build. Each leads before and after its restart.
+fn roll(service: &mut Service, build: Build) {
+    for (turn, host) in service.shuffled().into_iter().enumerate() {
+        println!("node {host} changes to {build:?}");
+        lead(service, host);
+        with_retry(service, |service| {
+            match turn % 2 {
+                0 => service.stop(host),
+                _ => service.crash(&[host]),
+            }
+            service.await_majority();
+            *service.supervisor.process(host) = service.program.server(host, build);
+            service.start(host);
+            lead(service, host);
+        });
+        // All others still have the other build, so the snapshot comes from that one.
+        if turn == 0 {
+            with_retry(service, |service| catch_up_by_snapshot(service, host));
+        }
+        if matches!(build, Build::Present) && turn + 1 < NODES.len() {
+            assert!(!finishes(service, host), "the upgrade was finished beside the release");
+        }
+    }
+}
+
+fn finishes(service: &mut Service, host: u8) -> bool {
+    service.order(host, "upgrade finish", &[Whole])
+}
+
+/// Repeats a write from before a step after it, and checks that no node has lost or doubled any.
+fn with_retry(service: &mut Service, step: impl FnOnce(&mut Service)) {
+    let (_, number) = service.read_all(NODES[0]).pop_last().unwrap();
+    step(service);
+    service.await_recovery();
+    let since = service.history().now();
+    service.callers.repeat(number);
+    service.until("the retry is answered", |service| {
+        let record = service.callers.record();
+        let mut writes =
+            record.answers.iter().filter(|it| it.written.is_some() && it.ended >= since);
+        writes.any(|it| it.tail.values().any(|sent| *sent == number)).then_some(())
+    });
+    service.audit();
+}
+
+fn lead(service: &mut Service, host: u8) {
+    let leads = |service: &Service| service.view(host).is_some_and(|it| it.leads);
+    wait_until(&format!("node {host} leads"), PATIENCE, || {
+        service.supervisor.look();
+        if !leads(service) {
+            service.order(host, &format!("transfer node-{host}"), &[Whole]);
+        }
+        leads(service)
+    });
+}
+
+fn catch_up_by_snapshot(service: &mut Service, host: u8) {
+    let log = service.program.log(host);
+    let installed = || fs::read_to_string(&log).unwrap().matches("snapshot was installed").count();
+    let before = installed();
+    // The log is purged in the background, so one absence may not suffice.
+    wait_until(&format!("node {host} installs a snapshot"), PATIENCE, || {
+        service.crash(&[host]);
+        service.await_writes(200);
+        service.start(host);
+        service.read_all(host);
+        installed() > before
+    });
+}
