@@ -6,6 +6,8 @@
 #   continue.sh kills [N]          kills real managers and clients under load N times (250)
 #   continue.sh faults [N]         lets N faults of all kinds hit them (110)
 #   continue.sh operator [N]       runs a hosted service with the next N seeds of an operator's mistakes (30)
+#   continue.sh table-losses [N]   cuts the power of a hosted service on tables N times (50)
+#   continue.sh table-kills [N]    kills its nodes N times (50)
 #   continue.sh inputs [N]         fuzzes the decoders with N inputs (10,000,000)
 #   continue.sh soak-minutes [N]   runs the real programs for N minutes, and watches what they use (120)
 #   continue.sh tables             only writes the tables
@@ -18,7 +20,7 @@ ledger=raft-core/sim/ledger.csv
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
 
-kinds=(seeds power-losses kills faults operator inputs soak-minutes)
+kinds=(seeds power-losses kills faults operator table-losses table-kills inputs soak-minutes)
 # Method and unit of each kind.
 declare -A methods=(
   [seeds]='[simulation](#simulation): runs, each with 24 or more faults'
@@ -26,6 +28,8 @@ declare -A methods=(
   [kills]='[real processes](#real-processes): cycles with SIGKILL'
   [faults]='the same: faults of all kinds'
   [operator]='[a hosted service and its operator](#the-operator): runs'
+  [table-losses]='a hosted service on tables: power losses'
+  [table-kills]='the same: cycles with SIGKILL'
   [inputs]='[fuzzing](#fuzzing): inputs'
   [soak-minutes]='[soak](#soak): minutes of the longest; checks of all'
 )
@@ -33,9 +37,9 @@ declare -A methods=(
 layers='log and disk||raft-core/log/src raft-core/disk/src
 node||raft-core/src raft-core/client/src raft-core/rpc/src raft-core/types/src raft-core/net/src raft-core/discovery/src proto
 host and tables|seeds power-losses kills faults soak-minutes|raft-core/host/src raft-core/ops/src raft-core/redb/src
-account directory|operator|identity-store/src
-manager|seeds operator|bins/manager/src identity-store/service/src
-client, message store and relay|seeds operator|bins/client/src bins/relay/src peer-messaging/src peer-messaging/*/src
+account directory|operator table-losses table-kills|identity-store/src
+manager|seeds operator table-losses table-kills|bins/manager/src identity-store/service/src
+client, message store and relay|seeds operator table-losses table-kills|bins/client/src bins/relay/src peer-messaging/src peer-messaging/*/src
 dependencies||Cargo.lock'
 
 # Sum of the batches of a kind that passed on a commit or after it. Of soaks, the longest counts.
@@ -102,6 +106,14 @@ operator() {
   ((failed == 0)) || failed=$(grep -c '^seed [0-9]* fails' "$output")
 }
 
+hosted() {
+  env -u NEMESIS_PROGRAM tests/slow/hosted.sh "$@" | tee "$output" || failed=1
+  grep -q 'cycle 1:' "$output"
+}
+
+table-losses() { hosted --power-losses "$@"; }
+table-kills() { hosted --kills "$@"; }
+
 inputs() {
   tests/fuzz/fuzz.sh --seed "$1" --inputs "$2" | tee "$output" || failed=1
   grep -q '^[0-9]* inputs, ' "$output"
@@ -113,10 +125,11 @@ case ${1:-} in
   kills) batch=250 ;;
   faults) batch=110 ;;
   operator) batch=30 ;;
+  table-losses | table-kills) batch=50 ;;
   inputs) batch=10000000 ;;
   soak-minutes) batch=${2:-120} ;;
   tables) tables; exit ;;
-  *) sed -n '2,14s/^# \?//p' raft-core/sim/continue.sh >&2; exit 2 ;;
+  *) sed -n '2,16s/^# \?//p' raft-core/sim/continue.sh >&2; exit 2 ;;
 esac
 for ((left = ${2:-$batch}; left > 0; left -= batch)); do
   if [[ -n $(git status --porcelain -- . ':!*.md' ":!$ledger") ]]; then

@@ -4,11 +4,13 @@
 #   hosted.sh [FIRST [COUNT]]   runs COUNT seeds (1) from FIRST (1) on, NEMESIS_JOBS (3) at a time
 #   hosted.sh --find-bugs       must find the split and the short backup of release 0.1.1
 #   hosted.sh --upgrade         upgrades from 0.1.1 and rolls back under load, in memory and on tables
+#   hosted.sh --kills SEED N    kills nodes N times, while their tables are flushed all the time
+#   hosted.sh --power-losses SEED N    does the same with power losses, and needs /dev/fuse
 #
 # NEMESIS_PROGRAM names another build of tests/numbers.rs. nemesis.rs lists the other variables.
 set -euo pipefail
-if [[ ! $* =~ ^(--find-bugs|--upgrade|[0-9]+( [1-9][0-9]*)?)?$ ]]; then
-  sed -n '2,8s/^# \?//p' "$0" >&2
+if [[ ! $* =~ ^(--find-bugs|--upgrade|--(kills|power-losses)\ [0-9]+\ [1-9][0-9]*|[0-9]+( [1-9][0-9]*)?)?$ ]]; then
+  sed -n '2,10s/^# \?//p' "$0" >&2
   exit 2
 fi
 [[ -z ${NEMESIS_PROGRAM:-} ]] || NEMESIS_PROGRAM=$(realpath -e "$NEMESIS_PROGRAM")
@@ -60,6 +62,16 @@ elif [[ ${1:-} == --upgrade ]]; then
     echo "state: $state"
     NEMESIS_STATE=$state run "${NEMESIS_SEED:-1}" hosted_nodes_are_upgraded
   done
+elif [[ ${1:-} == --kills || ${1:-} == --power-losses ]]; then
+  export NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers} NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
+  # This buffer is flushed after a few commands. Batches would bypass a much smaller one.
+  export NEMESIS_STATE=tables NUMBERS_TABLE_BUFFER_BYTES=4096 NEMESIS_CYCLES=$3
+  if [[ $1 == --kills ]]; then
+    NEMESIS_FAULTS=kills run "$2"
+  else
+    run "$2" hosted_tables_lose_nothing
+  fi
+  sed 's/^\(checked [0-9]* operations\).*/\1/' "$work/$2.log"
 else
   export NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers} work
   export -f run

@@ -119,6 +119,16 @@ fn hosted_nodes_are_upgraded_and_rolled_back_under_load() {
 }
 
 #[test]
+#[ignore = "needs root and FUSE: hosted.sh --power-losses"]
+fn hosted_tables_lose_nothing_in_power_losses() {
+    if isolated("nemesis::hosted_tables_lose_nothing_in_power_losses") {
+        let mut service = hosted::power::start(seed(), pause());
+        endure_all(&mut service, hosted::power::POWER_LOSSES.to_vec());
+        service.finish();
+    }
+}
+
+#[test]
 #[ignore = "needs root"]
 fn faults_lose_nothing_and_stop_no_connected_majority() {
     if !isolated("nemesis::faults_lose_nothing_and_stop_no_connected_majority") {

@@ -17,10 +17,10 @@ mod calibration;
 mod conversation;
 mod cycles;
 mod first_use;
-mod mount;
+pub(crate) mod mount;
 mod operations;
 mod remains;
-mod volume;
+pub(crate) mod volume;
 
 use std::env;
 use std::hash::{BuildHasher as _, RandomState};

@@ -10,6 +10,7 @@
 mod callers;
 pub(crate) mod incidents;
 mod operator;
+pub(crate) mod power;
 mod program;
 mod record;
 pub(crate) mod service;

@@ -14,7 +14,7 @@ use std::time::UNIX_EPOCH;
 use fuser::{FileAttr, FileType, INodeNo};
 use raft_core_disk::sim::{Crash, Fault, SimDisk};
 use raft_core_disk::{Disk as _, DiskFile};
-use rustix::process::{getegid, geteuid};
+use rustix::process::{Pid, Signal, getegid, geteuid, kill_process};
 
 /// Name of the root directory on the disk. It is the first file, and so has FUSE's number for it.
 const ROOT: &str = "root";
@@ -33,6 +33,8 @@ pub(crate) struct Trap {
 pub(crate) struct Volume {
     pub(crate) disk: SimDisk,
     pub(crate) trap: Option<Trap>,
+    /// Processes that the trap kills, so that they cannot tell anybody of a failed disk.
+    pub(crate) processes: Vec<Pid>,
     /// Change during which the power was lost.
     pub(crate) interrupted: Option<String>,
     /// Part of the paths of files whose syncs succeed and do nothing.
@@ -57,7 +59,8 @@ impl Volume {
         disk.put(Path::new(ROOT), Vec::new());
         let modes = [(INodeNo::ROOT, (FileType::Directory, 0o700))].into();
         let (trap, interrupted, ignored_syncs, open) = Default::default();
-        let mut volume = Volume { disk, trap, interrupted, ignored_syncs, modes, open };
+        let mut volume =
+            Volume { disk, trap, processes: Vec::new(), interrupted, ignored_syncs, modes, open };
         volume.restart(Crash::Process);
         volume
     }
@@ -190,6 +193,7 @@ impl Volume {
             self.trap = Some(Trap { skip, ..trap });
             return;
         }
+        self.processes.drain(..).for_each(|process| _ = kill_process(process, Signal::KILL));
         self.disk.fail_after(0, Fault::PowerOff);
         trap.others.iter().for_each(SimDisk::power_off);
         self.interrupted = Some(format!("{kind} of {}", path.display()));

@@ -21,12 +21,19 @@ use crate::nemesis::clock::{self, Clock};
 use crate::nemesis::supervisor::{FAILED, RECOVERY, RETIRED, Supervisor};
 use crate::nemesis::target::{NODES, Target, assert_no_alarms};
 use crate::nemesis::volume::Volume;
+use crate::power_loss::mount::Mount;
 
 /// A backup that was tried, with the list that it has.
 #[derive(Clone)]
 pub(super) struct Backup {
     pub(super) file: String,
     pub(super) list: List,
+}
+
+pub(super) enum Disks {
+    Ext4,
+    /// These can lose power, but can neither fill up nor hang.
+    Fuse,
 }
 
 pub(crate) struct Service {
@@ -41,17 +48,19 @@ pub(crate) struct Service {
     tasks: JoinSet<()>,
     runtime: Runtime,
     /// By the host's number, less one.
-    volumes: [Volume; 5],
+    volumes: Vec<Volume>,
+    /// These take the place of the volumes with [`Disks::Fuse`].
+    pub(super) mounts: Vec<Mount>,
     pub(super) program: Program,
 }
 
 impl Service {
     /// Starts the nodes, and callers that make a pause after each write and read.
     pub(crate) fn new(seed: u64, pause: Duration) -> Service {
-        Service::of(Build::Present, seed, pause)
+        Service::of(Build::Present, Disks::Ext4, seed, pause)
     }
 
-    pub(super) fn of(build: Build, seed: u64, pause: Duration) -> Service {
+    pub(super) fn of(build: Build, disks: Disks, seed: u64, pause: Duration) -> Service {
         let program = Program::new();
         Network::new(program.directory.path());
         clock::prepare();
@@ -71,9 +80,16 @@ impl Service {
             random: Random::new(seed),
             tasks: JoinSet::new(),
             runtime: Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap(),
-            volumes: NODES.map(|host| Volume::mount(program.volume(host))),
+            volumes: Vec::new(),
+            mounts: Vec::new(),
             program,
         };
+        for at in NODES.map(|host| service.program.volume(host)) {
+            match disks {
+                Disks::Ext4 => service.volumes.push(Volume::mount(at)),
+                Disks::Fuse => service.mounts.push(Mount::new(&at, service.random.number())),
+            }
+        }
         service.supervisor.start(&NODES);
         for host in NODES {
             let caller = service.callers.clone().call(host, pause);

@@ -8,12 +8,12 @@ use telegraph_test_support::{PATIENCE, wait_until};
 
 use super::operator::Attempt::Whole;
 use super::program::Build;
-use super::service::Service;
+use super::service::{Disks, Service};
 use crate::nemesis::faults;
 use crate::nemesis::target::{NODES, Target as _};
 
 pub(crate) fn run(seed: u64, pause: Duration) {
-    let mut service = Service::of(Build::Release, seed, pause);
+    let mut service = Service::of(Build::Release, Disks::Ext4, seed, pause);
     // The release leaves a snapshot, and a log behind it.
     service.await_writes(75);
     for build in [Build::Present, Build::Release, Build::Present] {
