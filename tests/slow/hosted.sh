@@ -3,11 +3,14 @@
 #
 #   hosted.sh [FIRST [COUNT]]   runs COUNT seeds (1) from FIRST (1) on, NEMESIS_JOBS (3) at a time
 #   hosted.sh --find-bugs       must find the split and the short backup of release 0.1.1
+#   hosted.sh --upgrade         upgrades from 0.1.1 and rolls back under load, in memory and on tables
+#   hosted.sh --kills SEED N    kills nodes N times, while their tables are flushed all the time
+#   hosted.sh --power-losses SEED N    does the same with power losses, and needs /dev/fuse
 #
 # NEMESIS_PROGRAM names another build of tests/numbers.rs. nemesis.rs lists the other variables.
 set -euo pipefail
-if [[ ! $* =~ ^(--find-bugs|[0-9]+( [1-9][0-9]*)?)?$ ]]; then
-  sed -n '2,7s/^# \?//p' "$0" >&2
+if [[ ! $* =~ ^(--find-bugs|--upgrade|--(kills|power-losses)\ [0-9]+\ [1-9][0-9]*|[0-9]+( [1-9][0-9]*)?)?$ ]]; then
+  sed -n '2,10s/^# \?//p' "$0" >&2
   exit 2
 fi
 [[ -z ${NEMESIS_PROGRAM:-} ]] || NEMESIS_PROGRAM=$(realpath -e "$NEMESIS_PROGRAM")
@@ -22,10 +25,11 @@ for name in faults numbers; do
 done
 "$work/faults" --quiet hosted::record::
 
-# Runs one seed. Shows all its output only if it fails.
+# Runs one seed of a test, by default the operator's. Shows all its output only if it fails.
 run() {
   local log=$work/$1.log
-  if NEMESIS_SEED=$1 "$work/faults" --ignored --nocapture a_hosted_service >"$log" 2>&1 && grep -q '^checked ' "$log"; then
+  if NEMESIS_SEED=$1 "$work/faults" --ignored --nocapture "${2:-a_hosted_service}" >"$log" 2>&1 &&
+    grep -q '^checked ' "$log"; then
     echo "seed $1 passes in $SECONDS s: $(grep '^checked ' "$log")"
   else
     cat "$log"
@@ -50,6 +54,24 @@ if [[ ${1:-} == --find-bugs ]]; then
   export NEMESIS_PROGRAM TMPDIR=$work
   finds restore-beside-cluster 'two clusters acknowledge writes'
   finds backups 'lacks acknowledged writes'
+elif [[ ${1:-} == --upgrade ]]; then
+  NEMESIS_RELEASE=$(tests/compatibility/build-release.sh c4f96467)/programs/examples/numbers
+  export NEMESIS_RELEASE NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers}
+  export NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
+  for state in memory tables; do
+    echo "state: $state"
+    NEMESIS_STATE=$state run "${NEMESIS_SEED:-1}" hosted_nodes_are_upgraded
+  done
+elif [[ ${1:-} == --kills || ${1:-} == --power-losses ]]; then
+  export NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers} NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
+  # This buffer is flushed after a few commands. Batches would bypass a much smaller one.
+  export NEMESIS_STATE=tables NUMBERS_TABLE_BUFFER_BYTES=4096 NEMESIS_CYCLES=$3
+  if [[ $1 == --kills ]]; then
+    NEMESIS_FAULTS=kills run "$2"
+  else
+    run "$2" hosted_tables_lose_nothing
+  fi
+  sed 's/^\(checked [0-9]* operations\).*/\1/' "$work/$2.log"
 else
   export NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers} work
   export -f run

@@ -56,6 +56,11 @@ fn seed() -> u64 {
     seed
 }
 
+/// By default, the load is light, which leaves the processors to several runs at once.
+fn pause() -> Duration {
+    Duration::from_millis(setting("NEMESIS_PAUSE_MS").unwrap_or(600))
+}
+
 /// Chooses among the faults of all systems, and the kills and other faults of this one.
 fn chosen_faults<S: Target>(kills: &[Fault<S>], others: &[Fault<S>]) -> Vec<Fault<S>> {
     let kills = [&faults::kills(), kills].concat();
@@ -92,9 +97,7 @@ fn endure_all<S: Target>(site: &mut S, mut faults: Vec<Fault<S>>) {
 #[ignore = "needs root"]
 fn a_hosted_service_survives_faults_and_its_operator() {
     if isolated("nemesis::a_hosted_service_survives_faults_and_its_operator") {
-        // A light load leaves the processors to several runs at once.
-        let pause = Duration::from_millis(setting("NEMESIS_PAUSE_MS").unwrap_or(600));
-        let mut service = Service::new(seed(), pause);
+        let mut service = Service::new(seed(), pause());
         let faults = if env::var_os("NEMESIS_FAULTS").is_some() {
             chosen_faults(&[], INCIDENTS)
         } else {
@@ -103,6 +106,24 @@ fn a_hosted_service_survives_faults_and_its_operator() {
             [INCIDENTS, &of_machines[..2]].concat()
         };
         endure_all(&mut service, faults);
+        service.finish();
+    }
+}
+
+#[test]
+#[ignore = "needs root and a release: hosted.sh --upgrade"]
+fn hosted_nodes_are_upgraded_and_rolled_back_under_load() {
+    if isolated("nemesis::hosted_nodes_are_upgraded_and_rolled_back_under_load") {
+        hosted::upgrade::run(seed(), pause());
+    }
+}
+
+#[test]
+#[ignore = "needs root and FUSE: hosted.sh --power-losses"]
+fn hosted_tables_lose_nothing_in_power_losses() {
+    if isolated("nemesis::hosted_tables_lose_nothing_in_power_losses") {
+        let mut service = hosted::power::start(seed(), pause());
+        endure_all(&mut service, hosted::power::POWER_LOSSES.to_vec());
         service.finish();
     }
 }

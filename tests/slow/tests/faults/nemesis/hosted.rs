@@ -10,6 +10,8 @@
 mod callers;
 pub(crate) mod incidents;
 mod operator;
+pub(crate) mod power;
 mod program;
 mod record;
 pub(crate) mod service;
+pub(crate) mod upgrade;
