@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the archives and the .deb files of a release, and runs the README's chat on each, and on the
+# Installs the archives and the .deb files of a release, and runs the manual's chat on each, and on the
 # programs in the directory INSTALLED. Needs root on Debian. Namespaces keep the machine as it is.
 #
 #   bins/release/test-programs.sh RELEASE [INSTALLED]
@@ -26,7 +26,7 @@ set -E
 chat() {
   local commands
   # shellcheck disable=SC2016 # The backticks are Markdown's.
-  commands=$(sed -n '/^telegraph-manager certs init/,${/^```/q; p}' README.md)
+  commands=$(sed -n '/^telegraph-manager certs init/,${/^```/q; p}' docs/using/one-machine.md)
   deliver "$1" directly "$commands"
   # Nobody listens at the address that Bob announces.
   deliver "$1" 'through the relay' "$(head -n 1 <<<"$commands")

@@ -1,10 +1,10 @@
 //! Test that the table of features is true to the tests.
 
 #[test]
-fn every_row_of_the_table_of_features_names_existing_tests_or_a_reason() {
+fn every_row_of_the_table_of_features_names_existing_tests() {
     let rows =
         include_str!("../../../tests/README.md").lines().filter(|line| line.starts_with("| "));
-    for row in rows.filter(|row| !row.contains("| here |") && !row.contains("| no: ")) {
+    for row in rows.filter(|row| *row != "| feature | test |") {
         let tests: Vec<_> = row.split('`').filter_map(|quoted| quoted.split_once("::")).collect();
         assert!(!tests.is_empty(), "{row}");
         for (file, name) in tests {

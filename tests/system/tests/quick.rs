@@ -1,4 +1,4 @@
-//! The programs together: the README's commands, and a conversation in the TUI.
+//! The programs together: the manual's commands, and a conversation in the TUI.
 
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]

@@ -1,4 +1,4 @@
-//! The code in the READMEs, taken from the pages themselves.
+//! The code in the READMEs and in "Chat on one machine", taken from the pages themselves.
 
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt as _;
@@ -11,14 +11,15 @@ use telegraph_service::testing::{built, wait_until};
 
 const ENGLISH: &str = include_str!("../../../../README.md");
 const SPANISH: &str = include_str!("../../../../README.es.md");
+const ONE_MACHINE: &str = include_str!("../../../../docs/using/one-machine.md");
 const HOST: &str = include_str!("../../../../raft-core/host/src/lib.rs");
 
 /// Maximum time of a command, even on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 #[test]
-fn the_commands_of_the_readme_deliver_a_message() {
-    let script = block(ENGLISH, "telegraph-manager serve");
+fn the_commands_of_the_manual_deliver_a_message() {
+    let script = block(ONE_MACHINE, "telegraph-manager serve");
     let [raft, rest] = free_decades();
     let script = script.replace(":700", &format!(":{raft}")).replace(":800", &format!(":{rest}"));
     let directory = tempfile::tempdir().expect("a directory");
