@@ -20,8 +20,7 @@ use redb::{Database, Durability, ReadTransaction, ReadableDatabase as _, WriteTr
 
 use crate::layer::Layer;
 use crate::layout::{
-    ABOUT, HEAD, PAGE_BYTES, STRICT_HEAD, UNSYNCED_BYTES, cause, conclude, failed, read_head,
-    remove_about,
+    ABOUT, HEAD, STRICT_HEAD, UNSYNCED_BYTES, cause, conclude, failed, read_head, remove_about,
 };
 use crate::stack::{Base, Stack};
 
@@ -30,14 +29,14 @@ const STEP_BYTES: usize = 256 << 10;
 
 /// Number of such commits after which the system is told to write their pages. A sync of the log
 /// would otherwise queue behind a whole flush.
-const STEPS_PER_SYNC: u32 = 8;
+const STEPS_PER_SYNC: u32 = 2;
 
 /// Size of the commands and changes after which a flush begins, in sizes of the buffer. It
 /// bounds the replay after a kill, also where the same rows change again and again.
 const REPLAY_FACTOR: usize = 2;
 
-/// Time in which commands may fill the buffer's last quarter, at the pace that they have halfway.
-const RESERVE_TIME: Duration = Duration::from_millis(500);
+/// Time in which commands may use up a reserve, at the pace that they have halfway.
+const RESERVE_TIME: Duration = Duration::from_secs(2);
 
 /// Receives the durable commit that a flush has ended with.
 pub(crate) type Flushed = mpsc::Receiver<Result<ReadTransaction, MachineError>>;
@@ -106,38 +105,48 @@ impl Buffer {
         top.bytes().saturating_add(self.limit_bytes / 2)
     }
 
-    /// Returns `true` if the flush of a layer could take too much of the free disk space. Each of
-    /// its changes may copy a page, and the originals are free only when the flush has ended.
-    fn strains_disk(&self, layer: &Layer) -> bool {
-        let bytes = layer.changes() * PAGE_BYTES + layer.bytes();
-        bytes > UNSYNCED_BYTES
-            && self.disk.space(&self.directory).is_ok_and(|it| bytes as u64 > it.free_bytes / 4)
+    /// Returns the disk space that a flush may take before it is due. The disk is asked only for a
+    /// large layer.
+    fn disk_limit(&self, top: &Layer) -> usize {
+        if top.flush_bytes() <= UNSYNCED_BYTES {
+            return UNSYNCED_BYTES;
+        }
+        let free_bytes = self.disk.space(&self.directory).map_or(u64::MAX, |it| it.free_bytes);
+        usize::try_from(free_bytes / 4).unwrap_or(usize::MAX).max(UNSYNCED_BYTES)
+    }
+
+    /// Returns how much is used of the scarcest reserve: of memory, of replay or of disk space.
+    /// Above 0 a flush is due, and from 1 on no batch may be added during a flush.
+    fn pressure(&self, state: &State, disk_limit: usize) -> f64 {
+        let used = |bytes: usize, due: usize, reserve: usize| {
+            bytes.saturating_sub(due) as f64 / reserve.max(1) as f64
+        };
+        let limit = self.limit_bytes;
+        let flush_bytes = state.stack.as_ref().map_or(0, |it| it.top.flush_bytes());
+        let memory = used(state.bytes(), limit - limit / 4, limit / 4);
+        let replay = used(state.replay_bytes, limit.saturating_mul(REPLAY_FACTOR), limit);
+        let disk = used(flush_bytes, disk_limit, disk_limit / 2);
+        memory.max(replay).max(disk)
     }
 
     /// Shows a batch to readers. Then it delays the next one, the longer the fuller the buffer is,
     /// so that commands take the pace of the flush instead of running into a stop.
     pub(crate) fn commit(&self, top: Arc<Layer>, replay_bytes: usize) -> Result<(), MachineError> {
-        let replay_limit = self.limit_bytes.saturating_mul(REPLAY_FACTOR);
-        let reserve = self.limit_bytes / 4;
-        let excess = |it: &State| it.bytes().saturating_sub(self.limit_bytes - reserve);
-        let strains_disk = self.strains_disk(&top);
-        let is_due = |it: &State| strains_disk || it.replay_bytes >= replay_limit;
-        let mut state =
-            self.wait_while(|it| it.is_flushing() && (excess(it) >= reserve || is_due(it)))?;
-        let before = state.bytes();
+        let disk_limit = self.disk_limit(&top);
+        let pressure = |it: &State| self.pressure(it, disk_limit);
+        let mut state = self.wait_while(|it| it.is_flushing() && pressure(it) >= 1.0)?;
+        let before = pressure(&state);
         let _old = state.stack.as_mut().map(|stack| std::mem::replace(&mut stack.top, top));
         state.replay_bytes += replay_bytes;
-        if !state.is_flushing() && (excess(&state) > 0 || is_due(&state)) {
+        if !state.is_flushing() && pressure(&state) > 0.0 {
             state.freeze();
             self.changed.notify_all();
         }
-        let share = |bytes: usize| (bytes as f64 / reserve.max(1) as f64).min(0.99);
-        let full = share(excess(&state));
-        let added = share(state.bytes().saturating_sub(before));
+        let added = (pressure(&state) - before).max(0.0);
+        let full = pressure(&state).min(0.99);
         let delay = RESERVE_TIME.mul_f64((added * full / (1.0 - full)).min(1.0));
-        drop(
-            self.changed.wait_timeout_while(state, delay, |it| it.is_flushing() && excess(it) > 0),
-        );
+        let is_behind = |it: &mut State| it.is_flushing() && pressure(it) > 0.0;
+        drop(self.changed.wait_timeout_while(state, delay, is_behind));
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use rpds::RedBlackTreeMapSync;
 
 use crate::comparison::{SortedKey, comparing};
 use crate::journal::Slot;
-use crate::layout::{Head, failed, insert_all, name, rows};
+use crate::layout::{Head, PAGE_BYTES, failed, insert_all, name, rows};
 use crate::row_map::{ENTRY_BYTES, RowMap};
 
 /// The changes of some batches. A clone is cheap, and does not see later changes.
@@ -54,6 +54,12 @@ impl Layer {
 
     pub(crate) fn changes(&self) -> usize {
         self.tables.values().map(|it| it.rows.len() + it.gaps.size()).sum()
+    }
+
+    /// Returns the disk space that its flush can take. Each change may copy a page, and the
+    /// originals are free only when the flush has ended.
+    pub(crate) fn flush_bytes(&self) -> usize {
+        self.changes() * PAGE_BYTES + self.bytes()
     }
 
     /// Moves about `bytes` of changes into the file, which must be all that lies below. The rest

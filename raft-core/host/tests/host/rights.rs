@@ -114,7 +114,7 @@ async fn the_document_has_own_routes_wide_integers_and_no_boolean_schema() {
 
 #[tokio::test]
 async fn queries_on_tables_run_beside_each_other() {
-    let service = start("--table-cache-bytes 1MB").await;
+    let service = start("--table-cache-bytes 1MB --table-buffer-bytes 4MB").await;
     let acme = service.caller("acme", ALL);
     let (one, other) = tokio::join!(acme.query(&Query::Meet), acme.query(&Query::Meet));
     assert_ne!(one.value::<Value>(), other.value::<Value>());

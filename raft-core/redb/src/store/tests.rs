@@ -91,7 +91,32 @@ fn the_replay_after_a_kill_is_bounded_although_the_buffer_never_fills() {
     disk.power_off();
     drop(store);
     disk.crash(Crash::PowerNothing);
-    assert!((2000 - recovered(&disk)) as usize * PADDING <= 4 * BUFFER_BYTES);
+    assert!((2000 - recovered(&disk)) as usize * PADDING <= 6 * BUFFER_BYTES);
+}
+
+#[test]
+fn commands_go_on_while_a_flush_hangs_and_the_next_one_is_due() {
+    let disk = SimDisk::new(1);
+    let mut store = open(&disk).write_buffer_bytes(1 << 20);
+    let view = store.reader.with_file(File::write).unwrap();
+    let Ok(Access::BufferedWrite { buffer, .. }) = view.transaction.finish() else { panic!() };
+    // redb has one writer at a time, so no flush gets anywhere.
+    let obstacle = buffer.bypass().unwrap();
+    let (done, is_done) = std::sync::mpsc::channel();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let mut last = 0;
+            while buffer.stack().unwrap().frozen.is_empty() {
+                last += 1;
+                apply(&mut store, last).unwrap();
+            }
+            (last + 1..=last * 22 / 10).try_for_each(|index| apply(&mut store, index)).unwrap();
+            done.send(()).unwrap();
+        });
+        let outcome = is_done.recv_timeout(std::time::Duration::from_secs(120));
+        drop(obstacle);
+        outcome.expect("commands wait for the flush");
+    });
 }
 
 #[test]
