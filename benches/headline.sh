@@ -12,6 +12,7 @@ if [[ ${1:-} == --short ]]; then short=yes && shift; fi
 # Paths on this machine mean nothing to a reader.
 command=$(sed -E 's/ --(baseline|etcd|data)[ =][^ ]+//g' <<<"$command")
 
+[[ $* != *--only* ]] || { echo "the page needs all parts: give --only to compare itself" >&2; exit 1; }
 for part in command compare peers suite scale typed keys; do
   [[ $(sed -n "/^<!-- $part -->/,/^<!-- end -->/p" "$page") == *'<!-- end -->' ]] ||
     { echo "$page lacks the lines around its part '$part'" >&2; exit 1; }
@@ -19,12 +20,12 @@ done
 [[ $* == *--etcd* ]] || set -- "$@" --etcd "$(benches/get-etcd.sh || echo etcd)"
 if [[ $short ]]; then
   for option in --rounds=2 --seconds=1.5 --rates=250,1000 --kills=4 --kill-rounds=2 --restarts=2 \
-    --entries=50000 --table-writes=400000; do
+    --entries=50000; do
     [[ $* == *"${option%=*}"* ]] || set -- "$@" "$option"
   done
 fi
 [[ $* == *--entries* ]] || set -- "$@" --entries 200000
-[[ $* == *--only* ]] || set -- "$@" --only=separate,slow-sync,request,write,tls,tables,gateway,bulk,read,query \
+set -- "$@" --only=separate,slow-sync,request,write,tls,tables,gateway,bulk,read,query \
   --only=fixed-rate,idle,failover,freeze,pause,restart
 
 # Criterion's benches always unwind. If the programs do too, all libraries are compiled only once.

@@ -155,10 +155,10 @@ pub(crate) const WORKS: &[Work] = &[
     tls("tables, uniform", "uniform writes to KEYS keys", "escrituras uniformes en KEYS claves"),
     tls("tables, zipfian", "zipfian writes to KEYS keys", "escrituras Zipf en KEYS claves"),
     tls("tables, read", "point reads of KEYS keys", "lecturas puntuales en KEYS claves"),
-    tls("tables, queue", "a queue: append a row and remove the first", "una cola"),
+    tls("tables, queue", "a short queue: append a row and remove the first", "una cola"),
     tls("tables, fill", "loading KEYS keys", "cargar KEYS claves"),
     tls("tables, scan", "a scan of KEYS keys", "recorrer KEYS claves"),
     tls("tables, snapshot", "a snapshot of KEYS keys", "instantánea de KEYS claves"),
-    tls("tables, restart", "a restart with KEYS keys", "reinicio con KEYS claves"),
+    tls("tables, restart", "a clean restart with KEYS keys", "reinicio limpio con KEYS claves"),
     tls("tables, new member", "a new member with KEYS keys", "nodo nuevo con KEYS claves"),
 ];

@@ -14,7 +14,7 @@ pub(crate) struct TableOptions {
     #[arg(long, value_parser = value_parser!(u64).range(1000..=1_000_000_000))]
     table_keys: Option<u64>,
     /// Number of writes in a turn, which ends with a snapshot or a compaction. With 0, only
-    /// snapshot, restart and new member are measured [default: 45 % of the keys].
+    /// snapshot, restart and new member are measured [default: 90 % of the keys].
     #[arg(long)]
     table_writes: Option<u64>,
     /// Number of such turns of each variant, with uniform and again with zipfian keys.
@@ -57,8 +57,9 @@ impl TableOptions {
         });
         TablePlan {
             keys,
-            // At about half of the keys, a member would add a snapshot of its own.
-            writes: self.table_writes.unwrap_or(keys * 45 / 100),
+            // At about half of the keys, each member takes a snapshot under the load. The one at
+            // the end of the turn comes just before the next would be due.
+            writes: self.table_writes.unwrap_or(keys * 90 / 100),
             rounds: self.table_rounds,
             programs: named.chain(self.baseline.as_ref().map(|_| Program::Baseline)).collect(),
             baseline: self.baseline.clone(),

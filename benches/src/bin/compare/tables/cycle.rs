@@ -27,16 +27,19 @@ pub(super) async fn measure(
     row: Row,
 ) -> anyhow::Result<Row> {
     let members = cluster.processes();
-    let mut peak = 0;
+    let mut memory = Vec::new();
     let mut cycle = Box::pin(run(cluster, keys, load, writes, row));
-    loop {
+    let row = loop {
         // The kernel's own peak includes mapped files, and thus etcd's database.
-        peak = peak.max(anonymous_bytes(&members)?);
+        memory.push(anonymous_bytes(&members)?);
         tokio::select! {
-            row = &mut cycle => return Ok(Row { anonymous_bytes: Some(peak as f64), ..row? }),
+            row = &mut cycle => break row?,
             () = sleep(PAUSE) => {}
         }
-    }
+    };
+    // At first, etcd still holds the log of the step before.
+    let peak = memory[memory.len() / 2..].iter().max();
+    Ok(Row { anonymous_bytes: peak.map(|bytes| *bytes as f64), ..row })
 }
 
 async fn run(
