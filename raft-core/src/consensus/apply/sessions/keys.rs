@@ -170,7 +170,8 @@ impl Keys {
         log_time_ms: u64,
         nth: usize,
     ) -> bool {
-        let now_ms = log_time_ms.saturating_sub(self.outages_ms.unwrap_or(0));
+        // The stored time has no room for the top bit.
+        let now_ms = log_time_ms.saturating_sub(self.outages_ms.unwrap_or(0)).min(!HAS_REQUEST);
         let keep_ms = u64::from(self.limits.keep_seconds) * 1000;
         let is_old = |key: &mut Key| key.time_unix_ms.saturating_add(keep_ms) <= now_ms;
         for _ in 0..SWEPT_PER_COMMAND {
