@@ -197,6 +197,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_slow_clone_is_reported_with_the_name_of_its_recipe() {
+        struct Slow;
+        impl Clone for Slow {
+            fn clone(&self) -> Slow {
+                std::thread::sleep(SLOW_CLONE * 2);
+                Slow
+            }
+        }
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let subscriber = tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).finish();
+        let shared = Shared::new(Slow);
+        let _captured = shared.capture().unwrap();
+        tracing::subscriber::with_default(subscriber, || shared.writer().unshare().unwrap());
+        let warning = std::fs::read_to_string(log).unwrap();
+        let recipe = warning.split('"').nth(1).unwrap();
+        assert!(include_str!("../../docs/recipes.md").contains(&format!("# {recipe}\n")));
+    }
+
+    #[test]
     fn a_snapshot_writes_nothing_until_a_copy_that_has_begun_is_in_place() {
         static BEGUN: Barrier = Barrier::new(2);
         struct Large(Vec<u8>);
