@@ -56,12 +56,11 @@ optional() {
   if [[ -x $programs/$1 ]]; then "$programs/$1" "${@:2}"; else echo "This was not measured."; fi
 }
 
-# Runs the cases of a bench that match a filter, and prints the matching lines of its summary as rows.
+# Runs the cases of a bench that match a filter, and prints the matching lines of its summary.
 bench() {
-  [[ ! -v PROGRAMS ]] || { echo "| $1 | not measured |"; return; }
+  [[ ! -v PROGRAMS ]] || { echo "$1 was not measured."; return; }
   "${cargo[@]}" bench --locked --profile "$profile" --bench "$1" -- --noplot "$2" >&2
-  sed -E '1d; s/^target: (.*[0-9]), wanted.*/\1/' "$target/criterion/summary/$1" | grep -E "$3" |
-    awk -F '  +' -v bench="$1" '{ print "| `" bench "`", $1, $2, $3, $4, $5 " |" }' OFS=' | '
+  sed -E '1d; s/^target: (.*[0-9]), wanted.*/\1/' "$target/criterion/summary/$1" | grep -E "$3"
 }
 
 # Compares with etcd, and writes the tables into the given page and the READMEs.
@@ -80,19 +79,19 @@ fi
 
 printf '%s\n' '```sh' "$command" '```' | insert command
 {
-  printf '%s\n' '| bench | case | per second | p50 | limit | share of it |' '|---|---|--:|--:|--:|--:|'
   bench replication 'KiB|on three members/from each of (64|1,024)' 'on three members|KiB( |, MB)|^1 user:'
   bench apply '(registrations|changes) to accounts on disk/64' 'batches of 64'
   bench deliver '' '^a message'
-} | insert suite
-optional keys --downloaded 10000,1000000 --managers 1 | insert keys
-"$programs/scale" --typed 100 | insert typed
+} >"$run/suite.txt"
+optional keys --downloaded 10000,1000000 --managers 1 >"$run/keys.txt"
+"$programs/scale" --typed 100 >"$run/typed.txt"
 # The page names a turn that has failed.
 optional telegraph-peers --seconds 3 >"$run/peers.txt" || grep FAILED "$run/peers.txt"
-sed -E '/^Syncs /,${/^FAILED/!d}; s/\|[^|]*\|$/|/' "$run/peers.txt" | insert peers
 "$programs/scale" --only-recovery --svg "$run/scale.svg" >"$run/scale.txt"
-grep -vE '^\| (.* for that|from the disk),' "$run/scale.txt" | insert scale
+for part in suite keys typed peers scale; do
+  benches/tabulate.py "$run/$part.txt" | insert $part
+done
 against_etcd "$run/page.md" "$@"
 
-cp "$run"/{peers.txt,scale.svg,scale.txt} benches/results
+cp "$run"/{suite,keys,typed,peers,scale}.txt "$run/scale.svg" benches/results
 cp "$run/page.md" "$page"
