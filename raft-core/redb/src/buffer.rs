@@ -234,7 +234,10 @@ impl Buffer {
             self.publish(Base::open(&self.database, &rest.head)?, Some(rest.clone()));
             steps += 1;
             if steps.is_multiple_of(STEPS_PER_SYNC) {
-                self.file.sync_data()?;
+                // redb does not learn of this failure, and closes the file without a head.
+                self.file.sync_data().map_err(|error| {
+                    MachineError::new(format!("{error}; the next start rebuilds the tables"))
+                })?;
             }
         }
         conclude(self.database.begin_write().map_err(failed)?, &rest.head, is_strict, &[])?;

@@ -27,8 +27,8 @@ pub(crate) fn updated(page: &str, run: &Run, command: Option<&str>) -> anyhow::R
     let about_small = format!("The loads use {keys} keys, and the restarts {entries}.");
     let about_large = format!(
         "All callers share one client with TLS. A turn has {writes} writes and ends with our \
-         snapshot or etcd's compaction.\nCPU time, bytes and memory include that work, and the rate \
-         is reduced by its share of the CPU time."
+         snapshot or etcd's compaction.\nCPU time, bytes and memory include that work, and the \
+         rate is reduced by its share of the CPU time."
     );
     let about_rates = "Busy cores include the load generator. There is no ratio if either side \
                        uses more than 60 % of the machine,\nor falls behind the rate.";

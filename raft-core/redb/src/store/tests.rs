@@ -52,7 +52,7 @@ fn recovered(disk: &SimDisk) -> u64 {
 }
 
 #[test]
-fn a_fault_at_any_step_of_a_flush_leaves_the_state_before_or_after_it() {
+fn a_fault_at_any_step_of_a_flush_leaves_no_part_of_it() {
     for (fault, crash) in [(Fault::PowerOff, Crash::PowerTorn), (Fault::Io, Crash::Process)] {
         for step in 0.. {
             let disk = SimDisk::new(step);
@@ -64,7 +64,10 @@ fn a_fault_at_any_step_of_a_flush_leaves_the_state_before_or_after_it() {
             assert_eq!(disk.op_count(), operations, "a command has written or synced");
 
             disk.fail_after(step, fault);
-            let is_flushed = store.snapshot().unwrap()(&mut Vec::new()).is_ok();
+            let flushed = store.snapshot().unwrap()(&mut Vec::new());
+            let is_flushed = flushed.is_ok();
+            let is_given_up =
+                matches!(fault, Fault::Io) && format!("{flushed:?}").contains("start rebuilds");
             let is_past_the_end = disk.op_count() <= operations + step;
             assert!(is_flushed || apply(&mut store, 51).is_err(), "a failed flush stops the node");
             if is_flushed {
@@ -74,7 +77,8 @@ fn a_fault_at_any_step_of_a_flush_leaves_the_state_before_or_after_it() {
             disk.crash(crash);
             disk.repair();
             let last = recovered(&disk);
-            assert!(last == 50 || (last == 30 && !is_flushed), "{last} after step {step}");
+            let before = if is_given_up { 0 } else { 30 };
+            assert!(last == 50 || (last == before && !is_flushed), "{last} after step {step}");
             if is_past_the_end {
                 assert!(is_flushed && step > 10, "{fault:?} at step {step}");
                 break;
@@ -98,7 +102,7 @@ fn the_replay_after_a_kill_is_bounded_although_the_buffer_never_fills() {
 fn commands_go_on_while_a_flush_hangs_and_the_next_one_is_due() {
     let disk = SimDisk::new(1);
     let mut store = open(&disk).write_buffer_bytes(1 << 20);
-    let view = store.reader.with_file(File::write).unwrap();
+    let view = store.opened().unwrap().with_file(File::write).unwrap();
     let Ok(Access::BufferedWrite { buffer, .. }) = view.transaction.finish() else { panic!() };
     // redb has one writer at a time, so no flush gets anywhere.
     let obstacle = buffer.bypass().unwrap();
