@@ -1,6 +1,7 @@
 //! `doctor`: looks for what goes wrong in practice, and says what to do about it.
 
 pub mod finding;
+mod log;
 mod machine;
 pub mod network;
 pub mod running;
@@ -27,6 +28,9 @@ pub async fn examine(
     data_memory: u64,
 ) -> Vec<(String, Finding)> {
     let mut findings: Vec<(&str, Finding)> = machine::examine(program, node, data_memory);
+    if matches!(state, State::Stopped) {
+        findings.extend(log::examine(&node.data_dir).map(|it| ("log", it)));
+    }
     findings.push(("port (REST)", network::tcp_port(program, rest_listen, state)));
     // A node for development is alone, and its address is only a placeholder.
     if !node.allow_plaintext {

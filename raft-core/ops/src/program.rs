@@ -3,6 +3,12 @@
 use std::io;
 use std::path::Path;
 
+/// Advice for a node that cannot start because its data is damaged.
+pub const DAMAGED_DATA: &str = "\
+    A restart cannot help. If the other members have a leader, move the whole data directory aside \
+    and start again under the same --name, and this member takes its former place. If they have \
+    none, or if the member list is static, follow docs/operating/runbook.md instead";
+
 /// The names by which a program appears in messages and certificates.
 #[derive(Clone, Copy, Debug)]
 pub struct Program {

@@ -110,7 +110,7 @@ const RULES: &[Rule] = &[
     Rule {
         name: "raft-core-ops",
         uses: "raft-core raft-core-discovery raft-core-disk raft-core-input raft-core-net \
-               raft-core-metrics raft-core-rpc telegraph-proto",
+               raft-core-log raft-core-metrics raft-core-rpc telegraph-proto",
         not_itself: "openraft tracing",
         not_at_all: "sled redb",
     },

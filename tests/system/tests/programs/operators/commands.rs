@@ -71,6 +71,29 @@ fn the_common_commands_answer_alike() {
 }
 
 #[test]
+fn a_damaged_log_is_reported_with_its_remedy_but_a_torn_tail_is_not() {
+    with_both(|site| {
+        let flags = site.alone(0, 1);
+        let doctor = format!("doctor {flags}");
+        let node = site.serve(0, &flags);
+        site.write("https", "alice");
+        drop(node);
+        let segment = site.path("n0/log/0000000000000001.wal");
+        let mut bytes = std::fs::read(&segment).unwrap();
+        bytes.extend(b"torn");
+        std::fs::write(&segment, &bytes).unwrap();
+        site.comes_to(&doctor, 0, "it is intact");
+
+        // This is in the first membership, which later writes follow.
+        let address = site.raft[0].as_bytes();
+        let offset = bytes.windows(address.len()).position(|it| it == address).unwrap();
+        bytes[offset] ^= 1;
+        std::fs::write(&segment, &bytes).unwrap();
+        assert!(site.ends(&doctor, 1, "WRONG  log").contains("data directory aside"));
+    });
+}
+
+#[test]
 fn what_cannot_be_undone_asks_only_at_a_terminal() {
     with_both(|site| {
         // The exit codes are those with consent, and of a script without `--yes`. No node runs.
