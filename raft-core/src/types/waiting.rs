@@ -160,7 +160,7 @@ impl fmt::Display for BlockReason {
             BlockReason::Other { cluster, seen } => write!(
                 f,
                 "cluster {cluster} answers, but this node has seen {seen} before: if that cluster \
-                 no longer exists, an operator must release this node's promise"
+                 no longer exists, stop this node, empty its data directory and start it again"
             ),
             BlockReason::Clone(Member { id, name, address, .. }) => write!(
                 f,

@@ -137,6 +137,7 @@ fn a_cluster_that_was_seen_is_waited_for_though_it_does_not_answer_any_more() {
     let mut other = heard.clone();
     other.push(member(&peer(11, "x"), [8; 16].into(), true));
     let refusal = BlockReason::Other { cluster: [8; 16].into(), seen: [9; 16].into() };
+    assert!(refusal.to_string().contains("empty its data directory"));
     assert_eq!(decide(&own, &other), Decision::Refuse(refusal));
     let mut back = heard;
     back.push(member(&peer(12, "y"), [9; 16].into(), true));
