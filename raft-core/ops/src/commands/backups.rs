@@ -137,8 +137,9 @@ fn warn_of_histories(rows: &[Row]) {
     let histories = BTreeSet::from_iter(rows.iter().filter_map(|it| it.json["history"].as_str()));
     if histories.len() > 1 {
         warning(&format!(
-            "these backups are of {} histories. Each restore begins one, and so does an empty \
-             reinstallation, whose positions count from I1 again.",
+            "these backups are of {} histories. Each restore or recovery begins one, and so does \
+             an empty reinstallation, whose positions count from I1 again. One cluster can also \
+             have several, if a directory got its first backup after the members had changed.",
             histories.len()
         ));
     }

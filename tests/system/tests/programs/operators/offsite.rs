@@ -112,6 +112,7 @@ fn a_script_learns_of_a_longer_history_without_opening_a_backup() {
         fs::write(file, "age-encryption.org/v1").unwrap();
     }
     assert!(!site.ends(&format!("volume compare {long}"), 0, "").contains("ANOTHER"));
+    site.ends("backups backups", 0, "One cluster can also have several");
     let compare = format!("volume compare {short}");
     site.ends(&compare, 0, "ANOTHER HISTORY");
     let terminal = Terminal::start(&site.command(&compare));
