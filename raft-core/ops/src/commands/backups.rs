@@ -113,19 +113,24 @@ fn unopened(file: &Path, bytes: u64) -> Row {
     let shown = file.to_string_lossy();
     let is_encrypted = !is_url(file) || shown.ends_with(".age");
     let modified = file.metadata().and_then(|it| it.modified()).unwrap_or(UNIX_EPOCH);
-    let mut time_unix_ms =
+    let modified_unix_ms =
         modified.duration_since(UNIX_EPOCH).map_or(0, |it| it.as_millis() as u64);
+    let mut named_unix_ms = None;
     let mut json = json!({ "file": shown, "bytes": bytes, "encrypted": is_encrypted });
     let mut origin = String::new();
     if let Some(name) = BackupName::parse(&shown) {
-        time_unix_ms = name.time_unix_ms;
+        named_unix_ms = Some(name.time_unix_ms);
         origin = format!("history {}  {}  ", name.history, name.last);
         json["history"] = name.history.into();
         json["last"] = json!({ "term": name.last.term, "index": name.last.index });
     }
-    json["time_unix_ms"] = time_unix_ms.into();
+    json["time_unix_ms"] = named_unix_ms.unwrap_or_default().into();
+    let time_unix_ms = named_unix_ms.unwrap_or(modified_unix_ms);
     let time = match time_unix_ms {
         0 => "(time unknown)".into(),
+        changed if named_unix_ms.is_none() => {
+            format!("(time unknown, file changed {})", utc(changed).format("%FT%TZ"))
+        }
         known => utc(known).format("%FT%TZ").to_string(),
     };
     let kind = if is_encrypted { "encrypted" } else { "not encrypted" };

@@ -79,6 +79,9 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         site.comes_to("backups backups", 0, "encrypted");
         let good = site.objects("backups backups")[0]["file"].as_str().unwrap().to_owned();
         assert!(!names_alice(&fs::read(site.path(&good)).unwrap()));
+        fs::copy(site.path(&good), site.path("renamed.backup.age")).unwrap();
+        site.ends("backups renamed.backup.age", 0, "time unknown, file changed");
+        assert_eq!(site.objects("backups renamed.backup.age")[0]["time_unix_ms"], 0);
         site.ends("backups backups --identity key", 0, "intact");
         site.ends("backups backups --identity other", 1, "encrypted to other keys");
         site.lose(0, node);
