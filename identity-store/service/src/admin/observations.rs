@@ -16,6 +16,9 @@ pub(crate) const OPEN_REGISTRATION: &str = "registration";
 
 const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is, or in Swarm \
                      `renew_roster` (docs/operating/roster.md)";
+const FORCE: &str = "when all managers vote, compare their keys and run `telegraph-manager roster \
+                     renew --force` where ca.key is, or in Swarm `renew_roster --force` \
+                     (docs/operating/roster.md)";
 const UNFINISHED: &str = "keys are neither confirmed nor changed yet: once all managers are \
                           updated for good, run `telegraph-manager upgrade finish`";
 const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.head is damaged: \
@@ -47,6 +50,7 @@ fn trust(api: &Api, roster: &RosterHealth) -> Option<Check> {
                 "there is none, so clients cannot detect a manager that lies about keys: {RENEW}"
             ),
         ),
+        Some(why) if roster.predates_restore => ("roster", format!("{why}: {FORCE}")),
         Some(why) => ("roster", format!("{why}: {RENEW}")),
         None if log.size > MAX_ENTRIES / 2 => (
             "key-log",

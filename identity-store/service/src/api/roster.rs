@@ -17,6 +17,8 @@ pub(crate) struct RosterHealth {
     pub(crate) size: usize,
     /// Whether this manager is a voter on it, and signs.
     pub(crate) confirms: bool,
+    /// Whether it is from before a restore or recovery.
+    pub(crate) predates_restore: bool,
     /// Reason why a new one is needed.
     pub(crate) outdated: Option<String>,
 }
@@ -94,7 +96,8 @@ impl Api {
         let (members, size) = (self.node.members(), roster.body().managers.len());
         let keys = members.voters.iter().filter_map(|it| it.signing_key);
         let (listed, voters) = (keys.filter(|it| roster.lists(it)).count(), members.voters.len());
-        let outdated = if !self.is_own(&roster) {
+        let predates_restore = !self.is_own(&roster);
+        let outdated = if predates_restore {
             Some("the roster is from before the restore".into())
         } else if listed < size.max(voters) {
             let needed = roster.majority();
@@ -111,6 +114,7 @@ impl Api {
         RosterHealth {
             size,
             confirms: signs && members.is_voter(self.node.status().node_id),
+            predates_restore,
             outdated,
         }
     }

@@ -15,7 +15,7 @@ pub fn has_open_registration(cluster: &ClusterStatus) -> bool {
 }
 
 /// Returns `true` if a manager has an unmet observation of this name.
-pub(super) fn asks_for(cluster: &ClusterStatus, name: &str) -> bool {
+pub fn asks_for(cluster: &ClusterStatus, name: &str) -> bool {
     let all = cluster.members.iter().flat_map(|it| &it.status);
     all.flat_map(|it| &it.observations).any(|it| it.name == name && !it.is_met)
 }

@@ -4,7 +4,9 @@ use raft_core_ops::cli::output::{check_line, member_as_json, print_observations,
 use serde_json::{Value, json};
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member};
 use telegraph_service::admin::name;
-use telegraph_service::operator::overview::{behind, confirmation, is_ready, keys, role, voters};
+use telegraph_service::operator::overview::{
+    asks_for, behind, confirmation, is_ready, keys, role, voters,
+};
 use telegraph_service::unix_ms;
 
 use crate::print;
@@ -73,7 +75,8 @@ fn print_roster(cluster: &ClusterStatus) {
     if let Some(count) = confirmation(cluster) {
         let wait =
             ". After a start or `roster renew`, wait some seconds; if it lasts, run `doctor`";
-        let hint = if count.confirming < count.needed { wait } else { "" };
+        let may_pass = is_ready(cluster) && !asks_for(cluster, "roster");
+        let hint = if may_pass && count.confirming < count.needed { wait } else { "" };
         print::line(&format!("roster    {count}{hint}"));
     }
     for (key, manager) in keys(cluster) {

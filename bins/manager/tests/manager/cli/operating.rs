@@ -271,6 +271,7 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
     assert!(text(&restored.stdout).contains("roster renew --force"), "{restored:?}");
     let doctor = || text(&output(&[&["doctor"], settings.as_slice()].concat()).stdout);
     wait_until("the roster to be missed", PATIENCE, || doctor().contains("WRONG  roster"));
+    wait_until("the advice", PATIENCE, || doctor().contains("roster renew --force"));
     assert_eq!(command(&fleet, "manager-1", &renew).0, Some(0));
     wait_until("the new roster", PATIENCE, || doctor().contains("ok     roster"));
 

@@ -70,6 +70,11 @@ fn a_replaced_manager_is_noticed_and_one_command_mends_the_roster() {
     let copy = fs::read_to_string(fleet.path("clients.pem")).unwrap();
     assert!(copy.starts_with(&ca) && roster(&copy).lists(&hex::decode(key).unwrap()));
     assert_eq!(fs::read_to_string(fleet.path("certs/ca.pem")).unwrap(), ca);
+
+    fleet.kill(222);
+    fleet.kill(223);
+    let (_, status) = fleet.says(221, "status", "too few: no quorum");
+    assert!(!status.contains("wait some seconds"), "{status}");
 }
 
 #[test]
