@@ -19,6 +19,7 @@ use raft_core_ops::cli::output;
 use raft_core_ops::commands::member::MemberCommand;
 use raft_core_ops::commands::particulars::Target as _;
 use raft_core_ops::doctor::running::State;
+use raft_core_ops::program::DAMAGED_DATA;
 use raft_core_ops::{commands, doctor};
 use telegraph_proto::diagnosis::with_causes;
 use tracing::Level;
@@ -93,6 +94,9 @@ pub(crate) fn run(application: &dyn Application, arguments: &[OsString]) -> Exit
         }
         let text = with_causes(error.as_ref());
         let _ = writeln!(stderr(), "{}: {text}", application.program().name);
+        if matches!(error.downcast_ref(), Some(StartError::Damaged(_))) {
+            let _ = writeln!(stderr(), "{DAMAGED_DATA}.");
+        }
         exit_code(&error).into()
     })
 }

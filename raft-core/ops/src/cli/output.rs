@@ -79,6 +79,12 @@ pub fn print_observations(cluster: &ClusterStatus) {
         line(&format!("{:9} {}", fine.name, fine.detail));
     }
     problems(cluster).iter().for_each(|problem| line(problem));
+    if cluster.quorum.is_some_and(|it| it.voters > 0 && spare(it).is_none()) {
+        line(
+            "Bring the absent voters back with their data. If that is impossible, follow \
+             docs/operating/runbook.md.",
+        );
+    }
 }
 
 pub fn check_line(check: &Check) -> String {

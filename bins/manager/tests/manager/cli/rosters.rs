@@ -75,6 +75,7 @@ fn a_replaced_manager_is_noticed_and_one_command_mends_the_roster() {
     fleet.kill(223);
     let (_, status) = fleet.says(221, "status", "too few: no quorum");
     assert!(!status.contains("wait some seconds"), "{status}");
+    assert!(status.contains("follow docs/operating/runbook.md"), "{status}");
 }
 
 #[test]

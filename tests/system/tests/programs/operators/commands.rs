@@ -90,6 +90,7 @@ fn a_damaged_log_is_reported_with_its_remedy_but_a_torn_tail_is_not() {
         bytes[offset] ^= 1;
         std::fs::write(&segment, &bytes).unwrap();
         assert!(site.ends(&doctor, 1, "WRONG  log").contains("data directory aside"));
+        site.ends(&format!("serve {flags}"), 1, "data directory aside");
     });
 }
 
