@@ -199,7 +199,8 @@ fn wait_for_release(path: &Path) -> Result<(), StoreError> {
     };
     for _ in 0..LOCK_ATTEMPTS {
         match file.try_lock() {
-            Ok(()) => return Ok(()),
+            // A child process may share the open file, so closing it would not end the lock.
+            Ok(()) => return file.unlock().map_err(io_error),
             Err(TryLockError::WouldBlock) => thread::sleep(LOCK_RETRY_DELAY),
             Err(TryLockError::Error(error)) => return Err(io_error(error)),
         }

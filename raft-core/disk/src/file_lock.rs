@@ -1,4 +1,4 @@
-//! Exclusive locks on files.
+//! Locks on files.
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -12,7 +12,16 @@ pub struct FileLock(File);
 impl FileLock {
     /// Locks a file. Returns `None` if another owner has locked it.
     pub fn new(file: File) -> io::Result<Option<FileLock>> {
-        match file.try_lock() {
+        Self::take(file, File::try_lock)
+    }
+
+    /// Works like [`FileLock::new`], but admits other shared locks.
+    pub(crate) fn shared(file: File) -> io::Result<Option<FileLock>> {
+        Self::take(file, File::try_lock_shared)
+    }
+
+    fn take(file: File, lock: fn(&File) -> Result<(), TryLockError>) -> io::Result<Option<Self>> {
+        match lock(&file) {
             Ok(()) => Ok(Some(FileLock(file))),
             Err(TryLockError::WouldBlock) => Ok(None),
             Err(TryLockError::Error(error)) => Err(error),

@@ -1,11 +1,12 @@
 //! Read-only access to the machine's disk: no operation changes a byte.
 
-use std::fs::{File, TryLockError};
+use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use crate::disk::{Disk, DiskEntry, DiskFile, DiskLock};
+use crate::file_lock::FileLock;
 use crate::real::RealDisk;
 use crate::system;
 
@@ -61,11 +62,7 @@ impl Disk for ReadOnlyDisk {
             }
             Err(error) => return Err(error),
         };
-        match file.try_lock_shared() {
-            Ok(()) => Ok(Some(DiskLock::new(file))),
-            Err(TryLockError::WouldBlock) => Ok(None),
-            Err(TryLockError::Error(error)) => Err(error),
-        }
+        Ok(FileLock::shared(file)?.map(DiskLock::new))
     }
 
     fn nonce(&self) -> u64 {
@@ -105,6 +102,24 @@ fn refuse<T>() -> io::Result<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A child shares all open files until it runs its program.
+    #[cfg(unix)]
+    #[test]
+    fn a_lock_ends_with_its_owner_while_another_thread_starts_programs() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("lock");
+        let starting = std::thread::spawn(|| {
+            for _ in 0..200 {
+                std::process::Command::new("true").status().unwrap();
+            }
+        });
+        while !starting.is_finished() {
+            assert!(RealDisk.lock(&path).unwrap().is_some());
+            assert!(ReadOnlyDisk.lock(&path).unwrap().is_some());
+        }
+        starting.join().unwrap();
+    }
 
     #[test]
     fn it_reads_what_is_there_and_refuses_every_change() {

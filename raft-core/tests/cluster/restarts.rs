@@ -102,8 +102,8 @@ async fn a_data_directory_serves_one_node_at_a_time() {
     drop(first);
     // Dropping the last handle stops the node, but not immediately.
     let path = cluster.data_dir(1).join("lock");
-    until("the end of the first node", async || fs::File::open(&path).unwrap().try_lock().is_ok())
-        .await;
+    let lock = || raft_core_disk::FileLock::new(fs::File::open(&path).unwrap()).unwrap();
+    until("the end of the first node", async || lock().is_some()).await;
     cluster.start(1).await;
 }
 
