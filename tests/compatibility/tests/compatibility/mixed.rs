@@ -118,21 +118,22 @@ fn a_file_passes_between_releases() {
 
 #[test]
 #[ignore = "needs a release: mixed.sh"]
-fn managers_are_upgraded_one_by_one_under_load() {
+fn managers_are_upgraded_and_rolled_back_one_by_one_under_load() {
     with_contacts(Old, [Old, New], |site| {
         let mut accounts = Vec::new();
-        for number in 1..=3 {
+        for (step, programs) in [[New; 3], [Old; 3], [New; 3]].concat().into_iter().enumerate() {
+            let number = step % 3 + 1;
             lead(site, number);
             let mut old = site.system.managers.remove(number - 1);
-            let mut new = site.manager(number, New, &[]);
-            accounts.extend(under_load(site, &format!("upgrade{number}"), || {
+            let mut new = site.manager(number, programs, &[]);
+            accounts.extend(under_load(site, &format!("replace{step}"), || {
                 // A leader hands over, or else is lost without warning.
                 match number {
                     2 => old.kill(),
                     _ => assert!(old.terminate().success()),
                 }
                 // More than the log keeps, so that the new manager needs a snapshot.
-                let prefix = format!("away{number}");
+                let prefix = format!("away{step}");
                 let missed = register_until(&site.system, &prefix, 80, &AtomicBool::new(false));
                 assert_eq!(missed.len(), 80);
                 new.start();
@@ -143,9 +144,9 @@ fn managers_are_upgraded_one_by_one_under_load() {
                 missed
             }));
             site.system.managers.insert(number - 1, new);
-            // The new manager leads, and then an old one, as long as there is one.
+            // The replaced manager leads, and then the one that is next to be replaced.
             for leader in [number, number % 3 + 1] {
-                let name = format!("step{number}-leader{leader}");
+                let name = format!("step{step}-leader{leader}");
                 accounts.extend(under_load(site, &name, || {
                     lead(site, leader);
                     site.ask(&format!("{name} register {name}"));
