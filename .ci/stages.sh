@@ -232,10 +232,12 @@ stage_real_faults() {
   NEMESIS_SEED=1 timeout --kill-after 60 1500 tests/slow/nemesis.sh
 }
 
-# A hosted service under one seed of faults and an operator's mistakes.
+# A hosted service under one seed of faults and an operator's mistakes, and under power losses.
 stage_operator() {
   need_nemesis
+  [[ -w /dev/fuse ]] || missing "access to /dev/fuse"
   timeout --kill-after 60 1500 tests/slow/hosted.sh 1
+  timeout --kill-after 60 600 tests/slow/hosted.sh --power-losses 1 7
 }
 
 stage_containers() {
