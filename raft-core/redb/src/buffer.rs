@@ -59,6 +59,8 @@ struct State {
     flushes: VecDeque<mpsc::Sender<Result<ReadTransaction, MachineError>>>,
     /// Size of the commands and changes above the layer that is being flushed.
     replay_bytes: usize,
+    /// The part of `replay_bytes` that is in frozen layers.
+    queued_bytes: usize,
     /// Reason why the flushing thread has ended.
     failure: Option<String>,
     is_closing: bool,
@@ -259,6 +261,7 @@ impl Buffer {
             stack.base = base;
             stack.frozen.splice(..1, rest.map(Arc::new));
         }
+        state.dequeue();
         // Nobody is to wait while the moved rows are freed.
         drop((state, old));
         self.changed.notify_all();
@@ -280,10 +283,16 @@ impl State {
             let empty = Layer::new(stack.top.head.clone());
             stack.frozen.push(std::mem::replace(&mut stack.top, empty.into()));
             self.flushes.push_back(sender);
-            if stack.frozen.len() == 1 {
-                self.replay_bytes = 0;
-            }
+            self.queued_bytes = self.replay_bytes;
+            self.dequeue();
         }
         flushed
+    }
+
+    /// Stops counting the frozen layers once none of them waits for its flush.
+    fn dequeue(&mut self) {
+        if self.stack.as_ref().is_some_and(|it| it.frozen.len() == 1) {
+            self.replay_bytes -= std::mem::take(&mut self.queued_bytes);
+        }
     }
 }

@@ -124,6 +124,22 @@ fn commands_go_on_while_a_flush_hangs_and_the_next_one_is_due() {
 }
 
 #[test]
+fn commands_that_a_queued_flush_has_written_cause_no_further_one() {
+    let store = open(&SimDisk::new(1));
+    let view = store.opened().unwrap().with_file(File::write).unwrap();
+    let Ok(Access::BufferedWrite { buffer, .. }) = view.transaction.finish() else { panic!() };
+    let commit = |bytes| buffer.commit(buffer.stack().unwrap().top, bytes).unwrap();
+    let obstacle = buffer.bypass().unwrap();
+    buffer.flush().unwrap();
+    commit(2 * BUFFER_BYTES);
+    buffer.flush().unwrap();
+    drop(obstacle);
+    let _after_both = buffer.bypass().unwrap();
+    commit(1);
+    assert!(buffer.stack().unwrap().frozen.is_empty());
+}
+
+#[test]
 fn a_buffer_is_flushed_early_if_the_disk_might_lack_room_for_its_pages() {
     for (capacity, is_early) in [(100 << 20, true), (100 << 30, false)] {
         let disk = SimDisk::new(1);
