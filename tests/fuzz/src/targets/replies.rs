@@ -212,6 +212,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let joined = proto::Joined {
         cluster_id: CLUSTER.to_vec().into(),
         membership: snapshot_meta().membership,
+        is_held: false,
     };
     let join = |result| of("Join", 0, proto::JoinReply { result: Some(result) });
     let hello = proto::HelloReply {
