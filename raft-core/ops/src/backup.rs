@@ -12,6 +12,8 @@ mod credentials;
 pub mod encryption;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
+#[cfg(any(feature = "fuzzing", feature = "s3"))]
+mod ini;
 pub(crate) mod inventory;
 pub mod location;
 pub(crate) mod output;

@@ -4,6 +4,7 @@ mod accounts;
 mod archive;
 mod backup;
 mod backup_names;
+mod credentials;
 mod data_directory;
 mod host;
 mod local;
@@ -56,7 +57,8 @@ pub(crate) static TARGETS: &[Target] = &[
     target("log", 2000, log::seeds, log::run),
     target("snapshot", 1500, snapshot::seeds, snapshot::run),
     target("backup", 300, backup::seeds, backup::run),
-    target("backup-names", 1000, backup_names::seeds, backup_names::run),
+    target("backup-names", 700, backup_names::seeds, backup_names::run),
+    target("credentials", 300, credentials::seeds, credentials::run),
     target("reply-file", 2000, reply_file::seeds, reply_file::run),
     target("data-directory", 1000, data_directory::seeds, data_directory::run),
     target("tables", 500, tables::seeds, tables::run),

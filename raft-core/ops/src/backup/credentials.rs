@@ -9,6 +9,8 @@ use object_store::aws::AmazonS3Builder;
 use object_store::{Certificate, ClientOptions};
 use raft_core_disk::text;
 
+use crate::backup::ini;
+
 const KEY_ID: &str = "AWS_ACCESS_KEY_ID";
 const SECRET_KEY: &str = "AWS_SECRET_ACCESS_KEY";
 const SECRETS: [&str; 3] = [KEY_ID, SECRET_KEY, "AWS_SESSION_TOKEN"];
@@ -104,18 +106,10 @@ fn with_secrets(mut variables: Variables) -> Result<Variables> {
 fn profile(variables: &Variables) -> Result<Variables> {
     let usual = variables.get("HOME").map(|home| Path::new(home).join(".aws/credentials"));
     let named = variables.get("AWS_SHARED_CREDENTIALS_FILE").map(Into::into);
-    let mut secrets = Variables::new();
-    let Some(file) = named.or(usual.filter(|it| it.exists())) else { return Ok(secrets) };
+    let Some(file) = named.or(usual.filter(|it| it.exists())) else { return Ok(Variables::new()) };
     let wanted = variables.get("AWS_PROFILE").map_or("default", String::as_str);
     let content = text::read(&file).with_context(|| file.display().to_string())?;
-    let mut section = "default";
-    for line in content.lines().map(str::trim) {
-        if let Some((name, _)) = line.strip_prefix('[').and_then(|it| it.split_once(']')) {
-            section = name.trim();
-        } else if let Some((name, value)) = line.split_once('=').filter(|_| section == wanted) {
-            secrets.insert(name.trim().to_uppercase(), value.trim().trim_matches('"').into());
-        }
-    }
+    let mut secrets = ini::section(&content, wanted);
     secrets.retain(|name, _| SECRETS.contains(&name.as_str()));
     ensure!(secrets.contains_key(KEY_ID), "{} has no keys in [{wanted}]", file.display());
     Ok(secrets)

@@ -1,5 +1,6 @@
-//! Entry point for `tests/fuzz`, which panics if a property is violated.
+//! Entry points for `tests/fuzz`. Each panics if a property is violated.
 
+use crate::backup::ini;
 use crate::backup::inventory::{BackupName, Inventory};
 
 /// Reads the names in a store, one on each line, and returns `true` if it has a backup. Retention
@@ -18,4 +19,15 @@ pub fn listing(names: &str) -> bool {
         assert!(surplus.history == newest.history && surplus < *newest, "{surplus} is deleted");
     }
     true
+}
+
+/// Reads a credentials file, and returns `true` if its default profile has a value. Another profile
+/// neither changes it nor is hidden by it.
+#[must_use]
+pub fn credentials(content: &str) -> bool {
+    let values = ini::section(content, "default");
+    let longer = format!("{content}\n[other]\naws_access_key_id = foreign");
+    assert_eq!(ini::section(&longer, "default"), values);
+    assert_eq!(ini::section(&longer, "other")["AWS_ACCESS_KEY_ID"], "foreign");
+    !values.is_empty()
 }
