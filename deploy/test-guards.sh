@@ -47,6 +47,17 @@ test_a_host_without_backups_does_not_fail_the_list() {
   at_a=empty at_b=empty ends 1 'No backup was found' "$work/data.sh" list
 }
 
+test_a_backup_with_only_the_time_of_its_file_is_listed_in_order() {
+  mock_job() {
+    case $1 in
+      a) echo 'stored   (time unknown, file changed 2027-01-02T00:00:00Z)  /backups/new.backup.age' ;;
+      b) echo 'intact   2027-01-01T00:00:00Z  /backups/old.backup' ;;
+    esac
+  }
+  export -f mock_job
+  ends 0 'old.backup.*new.backup.age$' "$work/data.sh" list
+}
+
 test_a_restore_warns_of_another_history_before_it_asks() {
   mock_job() { [[ $* != *'volume compare '*wrong* ]] || echo 'ANOTHER HISTORY' >&2; }
   export -f mock_job
