@@ -92,3 +92,26 @@ impl Browser {
         self.name.to_lowercase() == name.trim().to_lowercase()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// A renamed field would silently get its default.
+    #[test]
+    fn every_stored_field_is_read() {
+        let stored = json!({
+            "name": "tablet", "username": "alice", "paired": true, "created_unix_ms": 1,
+            "last_used_unix_ms": 2, "failed_attempts": 3, "last_attempt_unix_ms": 4,
+            "lock_after_seconds": 5, "unchecked_attempts": 6, "paired_by": "phone",
+            "ancestors": ["a1"], "enrolment": { "invitation": "link", "has_begun": true },
+            "push": {
+                "endpoint": "https://push.test", "keys": { "p256dh": "key", "auth": "secret" },
+                "paused_until_unix_ms": 7, "problem": "busy"
+            }
+        });
+        assert_eq!(json!(Browser::deserialize(&stored).unwrap()), stored);
+    }
+}

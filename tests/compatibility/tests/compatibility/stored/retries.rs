@@ -72,13 +72,14 @@ fn check_backup(root: &Path) {
     assert!(backup["encrypted"] == true && backup["history"].is_string(), "{listed}");
     fs::write(root.join("identity"), PRIVATE).unwrap();
     let restore = format!(
-        "restore {} --identity ~/identity --data-dir ~/restored --bootstrap-expect 1 \
+        "restore {} --identity ~/identity --data-dir ~/restored --bootstrap-expect 3 \
          --name restored --advertise 127.0.0.1 --raft-listen {}",
         backup["file"].as_str().unwrap().replace(text(root), "~"),
         free_address()
     );
     let restored = New.run(PROGRAM, &words(root, &restore));
     assert!(restored.status.success(), "{}", shown(&restored));
+    assert!(root.join("restored/restore-hold").exists());
     ask(New, root, "backup ~/restored.backup --json --data-dir ~/restored");
     let state = ask(New, root, "dump --backup ~/restored.backup");
     assert_eq!(state, json!({ "holders": ["alice", "bob"] }));
