@@ -109,12 +109,19 @@ impl Site {
                 false => words.extend(part.split_whitespace().map(|it| self.expand(name, it))),
             }
         }
-        let output = if name == "operator" {
+        let program = if name == "operator" {
             words.extend(["--json", "--data-dir", text(&self.system.data(1))].map(String::from));
-            self.programs_of(name).run("telegraph-manager", &words)
+            "telegraph-manager"
         } else {
-            self.programs_of(name).run("telegraph", &[self.arguments(name), words].concat())
+            words.splice(..0, self.arguments(name));
+            "telegraph"
         };
+        // A busy machine can cause an election at any time.
+        let output = eventually(&format!("a leader answers: {step}"), || {
+            let output = self.programs_of(name).run(program, &words);
+            let is_leaderless = shown(&output).contains("no leader just now; nothing was done");
+            (output.status.success() || !is_leaderless).then_some(output)
+        });
         assert_eq!(output.status.success(), failing.is_none(), "{step}: {}", shown(&output));
         failing.map_or_else(|| printed(&output), |_| json!({ "exit": output.status.code() }))
     }

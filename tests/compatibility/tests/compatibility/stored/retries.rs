@@ -73,7 +73,7 @@ fn check_backup(root: &Path) {
     fs::write(root.join("identity"), PRIVATE).unwrap();
     let restore = format!(
         "restore {} --identity ~/identity --data-dir ~/restored --bootstrap-expect 3 \
-         --name restored --advertise 127.0.0.1 --raft-listen {}",
+         --name restored --advertise 127.0.0.1 --discovery-host 127.0.0.1 --raft-listen {}",
         backup["file"].as_str().unwrap().replace(text(root), "~"),
         free_address()
     );
