@@ -197,7 +197,8 @@ trap 'jobs -pr | xargs --no-run-if-empty kill -KILL; wait; rm -rf "$work"' EXIT
 declare -A process
 for name in "${cases[@]}"; do
   mkdir "$work/$name"
-  env -i "PATH=$programs:$programs/examples:$PATH" "HOME=$work/$name" \
+  # The examples come last, because one of them is called `echo`.
+  env -i "PATH=$programs:$PATH:$programs/examples" "HOME=$work/$name" \
     unshare --net --pid --kill-child --mount-proc "$0" "$programs" "$name" &>"$work/$name.log" &
   process[$name]=$!
 done
