@@ -226,7 +226,7 @@ impl Managers {
     pub fn rotate_certificates(&self, step: usize) {
         let rotated = run("telegraph-manager", &["certs", "rotate", "--dir", &self.path("certs")]);
         let said = String::from_utf8_lossy(&rotated.stdout).into_owned();
-        assert!(said.contains(&format!("step {} of 3", step + 1)), "{rotated:?}");
+        assert!(said.contains(&format!("Step {} of 3", step + 1)), "{rotated:?}");
     }
 
     /// Returns the program of a person, who knows all hosts.

@@ -137,6 +137,7 @@ impl Site {
             fs::write(self.path("password"), "a password for this test").unwrap();
             let mut client = clean_command(built("telegraph"));
             client.args(["--profile", name, "--password-file", "password", "--manager", address]);
+            client.arg(format!("--timeout={}", PATIENCE.as_secs()));
             client.args(["--ca", "certs/ca.pem", "register", name]).current_dir(&self.directory);
             let output = client.output().unwrap();
             return assert!(output.status.success(), "{}", shown(&output));
