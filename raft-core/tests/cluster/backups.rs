@@ -4,7 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft_core::offline::backup::{backup_before, verify_backup, verify_stream};
+use raft_core::offline::backup::{backup_before, verify_backup};
+use raft_core::offline::pending::save_stream;
 use telegraph_test_support::until;
 
 use super::harness::{Cluster, TIMEOUT, purged, snapshot_files, steady};
@@ -47,8 +48,8 @@ async fn a_slow_backup_outlasts_a_newer_snapshot_and_then_lets_the_log_go() {
     until("the purge", async || purged(&cluster, id) > saved.last.index).await;
 
     let file = cluster.scratch("saved");
-    verify_stream(&mut &bytes[..bytes.len() - 1], &file).unwrap_err();
-    fs::write(&file, bytes).unwrap();
+    assert!(save_stream(&mut &bytes[..bytes.len() - 1], &file).is_err() && !file.exists());
+    save_stream(&mut &bytes[..], &file).unwrap();
     cluster.halt_each(1..=3).await;
     risen(&cluster, &file, &commands).await;
 }

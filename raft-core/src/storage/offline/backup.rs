@@ -133,7 +133,7 @@ fn backup_log(
     let head = head_of(&files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
     match stream {
         Some(stream) => source.write(stream, to, &head, &mut |_, _| {})?,
-        None => write_aside(to, |aside| source.write(aside, to, &head, &mut |_, _| {}))?,
+        None => write_aside(to, |aside, _| source.write(aside, to, &head, &mut |_, _| {}))?,
     }
     Ok(BackupSummary { passed_over, ..summary_of(&head) })
 }
@@ -228,7 +228,7 @@ fn copy_snapshot(
     let term = term.max(last.term);
     let source = BackupContent { log: None, snapshot: Some(snapshot), from: 0, to: 0, last, term };
     let head = head_of(files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
-    write_aside(to, |aside| source.write(aside, to, &head, progress))?;
+    write_aside(to, |aside, _| source.write(aside, to, &head, progress))?;
     Ok(BackupSummary { passed_over, ..summary_of(&head) })
 }
 

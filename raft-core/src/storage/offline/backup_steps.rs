@@ -63,10 +63,10 @@ pub(super) fn log_has_changed(log: &Path) -> OfflineError {
     OfflineError::refused(log, why)
 }
 
-/// Creates a file completely and durably, or not at all.
+/// Creates a file completely and durably, or not at all. `write` also gets its temporary name.
 pub(super) fn write_aside<T>(
     to: &Path,
-    write: impl FnOnce(FileWriter) -> Result<T, OfflineError>,
+    write: impl FnOnce(FileWriter, &Path) -> Result<T, OfflineError>,
 ) -> Result<T, OfflineError> {
     if to.exists() {
         return Err(OfflineError::refused(
@@ -76,7 +76,7 @@ pub(super) fn write_aside<T>(
     }
     let wrong = |source| OfflineError::io(to, source);
     let new = Replacement::begin(&RealDisk, to).map_err(wrong)?;
-    let written = write(FileWriter::new(Arc::clone(new.file()), 0))?;
+    let written = write(FileWriter::new(Arc::clone(new.file()), 0), &new.path())?;
     new.file().sync_data().map_err(wrong)?;
     new.commit().map_err(wrong)?;
     Ok(written)

@@ -14,7 +14,7 @@ use crate::error::ReadError;
 use crate::identity::Identity;
 use crate::identity::text_file::DataFiles;
 use crate::runtime::blocking::spawn_blocking;
-use crate::storage::offline::backup::{BackupSummary, summary_of};
+use crate::storage::offline::backup::{BackupSummary, summary_of, verify_backup};
 use crate::storage::offline::backup_file::writer::BackupWriter;
 use crate::storage::offline::backup_steps::{copy_entries, log_has_changed, new_head, write_aside};
 use crate::storage::offline::error::OfflineError;
@@ -85,7 +85,7 @@ impl PendingBackup {
         let to = to.into();
         let name = to.clone();
         let saving =
-            spawn_blocking(move || write_aside(&to, |mut aside| self.write(&mut aside, &to)));
+            spawn_blocking(move || write_aside(&to, |mut aside, _| self.write(&mut aside, &to)));
         saving.await.map_err(|error| OfflineError::io(&name, error.into()))?
     }
 
@@ -112,6 +112,19 @@ impl PendingBackup {
         writer.finish().map_err(wrong)?;
         Ok(summary_of(&self.head))
     }
+}
+
+/// Saves the bytes from [`PendingBackup::write_to`] in a new file, durably. Blocks.
+///
+/// # Errors
+/// If the file exists, or the bytes are not a whole backup. No file is created then.
+pub fn save_stream(from: &mut dyn Read, to: &Path) -> Result<BackupSummary, OfflineError> {
+    write_aside(to, |aside, unfinished| {
+        let mut aside = BufWriter::with_capacity(BLOCK_BYTES, aside);
+        let copied = io::copy(from, &mut aside).and_then(|_| aside.flush());
+        copied.map_err(|source| OfflineError::io(to, source))?;
+        verify_backup(unfinished)
+    })
 }
 
 impl BackupSource {
