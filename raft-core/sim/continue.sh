@@ -132,7 +132,7 @@ case ${1:-} in
   *) sed -n '2,16s/^# \?//p' raft-core/sim/continue.sh >&2; exit 2 ;;
 esac
 for ((left = ${2:-$batch}; left > 0; left -= batch)); do
-  if [[ -n $(git status --porcelain -- . ':!*.md' ":!$ledger") ]]; then
+  if [[ -n $(git status --porcelain -- . ':!*.md' ":!$ledger" ':!.ci/passed') ]]; then
     echo "the ledger names the commit that ran: commit the changes first" >&2
     exit 1
   fi
