@@ -87,6 +87,7 @@ async fn the_access_log_names_the_caller_and_nothing_that_it_has_sent() {
     let position = node.add("secret").await;
     send(node.post("commands", json!("Internal"))).await;
     send(node.get("/secret?secret")).await;
+    node.until_metric("host_http_requests 0\n").await;
     let impatient = tokio::spawn(node.get("/hang").send());
     node.until_metric("host_http_requests 1\n").await;
     impatient.abort();
