@@ -42,13 +42,19 @@ fn set_back(environment: &TestEnvironment, pause: Duration, command: Bytes) {
     assert_eq!(reader.log_time_unix_ms(), time_unix_ms);
 }
 
-async fn start_after_pause(of: Duration) -> (TestEnvironment, TestManager, TestUser) {
+/// Returns a stopped site with one account, whose view has applied every command of its log.
+/// [`set_back`] needs that: a command that is replayed afterwards advances log time by an hour.
+async fn stopped_site() -> (TestEnvironment, TestUser) {
     let environment = TestEnvironment::new(1, STEP_TIMEOUT);
     let server = start(&environment).await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     alice.register(&server).await;
     server.manager.shutdown().await.unwrap();
-    drop(server);
+    (environment, alice)
+}
+
+async fn start_after_pause(of: Duration) -> (TestEnvironment, TestManager, TestUser) {
+    let (environment, alice) = stopped_site().await;
     set_back(&environment, of, Bytes::new());
     let server = start(&environment).await;
     (environment, server, alice)
@@ -73,9 +79,7 @@ async fn a_session_that_begins_after_a_long_silence_lives_for_its_lifetime() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_that_expired_in_a_long_silence_is_over_and_not_extended() {
-    let (environment, server, alice) = start_after_pause(Duration::ZERO).await;
-    server.manager.shutdown().await.unwrap();
-    drop(server);
+    let (environment, alice) = stopped_site().await;
     let bytes = [7; 32];
     let token = format!("tg_{}", URL_SAFE_NO_PAD.encode(bytes));
     let login = Command::CreateSession {
@@ -101,9 +105,7 @@ async fn a_session_that_expired_in_a_long_silence_is_over_and_not_extended() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_directory_ticks_but_does_not_rush_after_its_clock() {
     let interval = Duration::from_millis(200);
-    let (environment, server, _) = start_after_pause(HOUR).await;
-    server.manager.shutdown().await.unwrap();
-    drop(server);
+    let (environment, _) = stopped_site().await;
     set_back(&environment, 100_000 * HOUR, Bytes::new());
     let view = environment.data_dir(1).join("view");
     let (store, reader) = IdentityStore::open(&view, [0; 16]).unwrap();
@@ -113,7 +115,7 @@ async fn an_idle_directory_ticks_but_does_not_rush_after_its_clock() {
     let node = raft_core::Node::start(config, store.ticking(interval)).await.unwrap();
     let passed = || Duration::from_millis(reader.log_time_unix_ms() - before);
     wait_until("two ticks", STEP_TIMEOUT, || passed() >= 10 * interval);
-    assert!(passed() <= began.elapsed() + interval);
+    assert!(passed() <= began.elapsed() + interval, "{:?} in {:?}", passed(), began.elapsed());
     node.shutdown().await.unwrap();
 }
 
