@@ -17,6 +17,11 @@ use super::firefox::Firefox;
 use super::proxies::caddy_for;
 use super::remote::site;
 
+// The first bytes of unfragmented frames.
+const TEXT: u8 = 0x81;
+const PING: u8 = 0x89;
+const PONG: u8 = 0x8a;
+
 /// Firefox's WebSocket (RFC 6455) to its push service. Its messages are short JSON texts.
 struct Socket(BufReader<TcpStream>);
 
@@ -37,15 +42,23 @@ impl Socket {
     }
 
     fn expect(&mut self, kind: &str) -> Value {
-        let mut bytes = (&mut self.0).bytes().map(Result::unwrap);
-        let mut next = || bytes.next().unwrap();
         loop {
-            let length = match [next(), next() & 0x7f] {
-                [_, 126] => u16::from_be_bytes([next(), next()]),
-                [_, short] => short.into(),
+            let mut bytes = (&mut self.0).bytes().map(Result::unwrap);
+            let mut next = || bytes.next().unwrap();
+            let frame_type = next();
+            let length = match next() & 0x7f {
+                126 => u16::from_be_bytes([next(), next()]),
+                short => short.into(),
             };
             let mask = [next(), next(), next(), next()];
             let text = Vec::from_iter((0..usize::from(length)).map(|at| next() ^ mask[at % 4]));
+            // Firefox sends a ping whenever a network interface of the machine changes.
+            if frame_type == PING {
+                let pong = [&[PONG, length as u8], text.as_slice()].concat();
+                self.0.get_mut().write_all(&pong).unwrap();
+                continue;
+            }
+            assert_eq!(frame_type, TEXT, "{text:?}");
             let message: Value = serde_json::from_slice(&text).unwrap();
             if message["messageType"] == kind {
                 return message;
@@ -57,7 +70,7 @@ impl Socket {
         message["messageType"] = kind.into();
         // Spaces make each message long enough for the length of two bytes.
         let text = format!("{:126}", message.to_string());
-        let frame = [&[0x81, 126], &(text.len() as u16).to_be_bytes(), text.as_bytes()].concat();
+        let frame = [&[TEXT, 126], &(text.len() as u16).to_be_bytes(), text.as_bytes()].concat();
         self.0.get_mut().write_all(&frame).unwrap();
     }
 }
