@@ -8,7 +8,8 @@ use serde_json::Value;
 /// Number of bytes by which libFuzzer's own mutations may lengthen a value.
 const GROWTH_BYTES: usize = 64;
 const MAX_DEPTH: u32 = 12;
-const MAX_FIELD_NUMBER: u64 = 20;
+/// A message with a higher field is only mutated as plain bytes.
+const MAX_FIELD_NUMBER: u64 = 40;
 
 #[derive(Clone)]
 enum Field {

@@ -14,7 +14,7 @@ use sha2::{Digest as _, Sha256};
 use telegraph_proto::raft::{BackupHead, Entry};
 
 use crate::input::Input;
-use crate::targets::samples::{entries, fit, session_table, snapshot_meta};
+use crate::targets::samples::{entries, fit, member, session_table, snapshot_meta};
 
 /// A restored directory has a valid log, and its own backup ends where the first one did.
 pub(crate) fn run(bytes: &[u8]) -> bool {
@@ -85,7 +85,14 @@ fn add_frame(file: &mut Vec<u8>, kind: u32, payload: &[u8]) {
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let input = |snapshot, entries: Vec<_>| {
         let (backup_id, cluster_id) = (vec![1; 16].into(), vec![2; 16].into());
-        let head = BackupHead { backup_id, cluster_id, snapshot, term: 1, ..Default::default() };
+        let head = BackupHead {
+            backup_id,
+            cluster_id,
+            snapshot,
+            term: 1,
+            members: vec![member(1)],
+            ..Default::default()
+        };
         let front = [head.encode_to_vec().into(), session_table().into(), "image".into()];
         Input::of(0, front.into_iter().chain(entries))
     };

@@ -34,7 +34,7 @@ use tonic::{Code, Status};
 
 use crate::input::{Input, seed};
 use crate::people::CLUSTER;
-use crate::targets::samples::{at, member, snapshot_meta, vote};
+use crate::targets::samples::{appended, at, hello, snapshot_meta, vote};
 
 const METHODS: [&str; 11] = [
     "Hello",
@@ -215,12 +215,6 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         is_held: false,
     };
     let join = |result| of("Join", 0, proto::JoinReply { result: Some(result) });
-    let hello = proto::HelloReply {
-        member: Some(member(2)),
-        met: vec![member(3)],
-        time_unix_ms: 1,
-        ..Default::default()
-    };
     let read =
         proto::ReadIndexReply { result: at(1).map(proto::read_index_reply::Result::Position) };
     let nonce = Bytes::from(vec![1; 8]);
@@ -235,7 +229,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         seed(0, [seed(method, [vec![Code::FailedPrecondition as u8], refusal.encode_to_vec()])])
     };
     let seeds = vec![
-        of("Hello", 2, hello),
+        of("Hello", 2, hello()),
         of("Vote", 0, ballot.clone()),
         of("PreVote", 0, ballot),
         of(
@@ -268,16 +262,6 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         join(join_reply::Result::Refused(join_refusal())),
     ];
     seeds.into_iter().chain([0, 1, 3, 5].map(refuse)).collect()
-}
-
-fn appended(result: append_reply::Result) -> proto::AppendReply {
-    proto::AppendReply {
-        result: Some(result),
-        time_unix_ms: 1,
-        log_clock_unix_ms: 1,
-        log_clock_term: 1,
-        ..Default::default()
-    }
 }
 
 fn join_refusal() -> proto::JoinRefused {

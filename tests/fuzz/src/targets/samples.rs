@@ -26,6 +26,32 @@ pub(crate) fn member(node_id: u64) -> proto::Member {
     }
 }
 
+pub(crate) fn hello() -> proto::HelloReply {
+    proto::HelloReply {
+        member: Some(member(2)),
+        met: vec![member(3)],
+        time_unix_ms: 1,
+        applied: at(1),
+        voters: 3,
+        rules: 1,
+        ..Default::default()
+    }
+}
+
+pub(crate) fn appended(result: proto::append_reply::Result) -> proto::AppendReply {
+    let window = Some(proto::AuditWindow { since: 1, upto: 2 });
+    proto::AppendReply {
+        result: Some(result),
+        time_unix_ms: 1,
+        log_clock_unix_ms: 1,
+        log_clock_term: 1,
+        log_floor_unix_ms: 1,
+        log_floor_applied_unix_ms: 1,
+        audit: Some(proto::AuditReport { window, epoch: 1, kind: 1, checksum: 1 }),
+        ..Default::default()
+    }
+}
+
 pub(crate) fn membership() -> proto::Membership {
     // The node under test draws its own incarnation.
     let first = proto::Member { incarnation: Bytes::new(), ..member(1) };

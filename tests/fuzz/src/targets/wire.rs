@@ -6,7 +6,7 @@ use raft_core_rpc::reply::{read_reply, write_reply};
 use telegraph_proto::raft::{self as proto, append_reply, propose_reply};
 
 use crate::input::{Input, seed};
-use crate::targets::samples::{all_entries, append, at, entries, member, vote};
+use crate::targets::samples::{all_entries, append, appended, at, entries, hello, vote};
 
 pub(crate) fn run(bytes: &[u8]) -> bool {
     let input = Input::read(bytes);
@@ -43,8 +43,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         }),
         append_reply::Result::HigherVote(vote().unwrap_or_default()),
     ] {
-        let reply = proto::AppendReply { result: Some(result), ..Default::default() };
-        seeds.push(seed(2, [reply.encode_to_vec()]));
+        seeds.push(seed(2, [appended(result).encode_to_vec()]));
     }
     for cluster_id in [vec![], vec![1; 16]] {
         let (cluster_id, from_incarnation) = (cluster_id.into(), vec![2; 16].into());
@@ -52,10 +51,10 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
             proto::Caller { cluster_id, from_node_id: 2, from_incarnation, ..Default::default() };
         let reply = proto::HelloReply {
             caller: Some(caller),
-            member: Some(member(2)),
-            met: vec![member(3)],
             promised_cluster_id: vec![3; 16].into(),
-            ..Default::default()
+            is_held: true,
+            formation_veto: Some("why".into()),
+            ..hello()
         };
         seeds.push(seed(3, [reply.encode_to_vec()]));
     }
