@@ -106,6 +106,13 @@ stage_advisories() {
   deny "$tools/advisories/deny.toml" --disable-fetch advisories
 }
 
+# A short batch, which shows that the fuzzer still builds and that its known inputs pass.
+stage_fuzzer() {
+  need_compiler
+  need c++ g++
+  env -u RUSTC_WORKSPACE_WRAPPER tests/fuzz/fuzz.sh --seed 1 --inputs 10000
+}
+
 stage_bench_programs() {
   need_compiler
   cargo test --locked --bin={abuse,compare,plot,scale}
@@ -134,7 +141,7 @@ stage_alerts() {
 stage_features() {
   need_compiler
   cargo clippy --version >/dev/null || missing clippy
-  # The fuzzer is outside the workspace, and no stage builds it.
+  # The fuzzer is outside the workspace, and only a full run builds it.
   cargo tree --locked --manifest-path tests/fuzz/Cargo.toml >/dev/null
   # Alone, because other packages of the workspace could supply a missing feature.
   cargo check --locked -p raft-core-host --features encryption,s3
