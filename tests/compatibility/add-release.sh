@@ -22,5 +22,6 @@ RELEASE_PROGRAMS=$release/programs RELEASE_RECORDS=$records cargo test --locked 
   -- --ignored stored::record
 "$here/record/surface.sh" "$release/source" "$release/programs" "$records"
 "$here/record/api.sh" "$release/source" "$records"
+basename "$records" >>"$here/releases/order.txt"
 trap - EXIT
 echo "recorded in $records"

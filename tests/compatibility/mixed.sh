@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Runs the programs of releases beside the present ones: those below, or the commits in RELEASE.
+# Runs the programs of releases beside the present ones: all but the first, or the commits in RELEASE.
 # Arguments go to the tests, for example --nocapture.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # A test of one package does not rebuild the programs of others.
 cargo build --locked --bins --example upgrade-build-1 --example kv_service --example job_queue --example seats \
   --test compatibility
-for commit in ${RELEASE:-c4f96467 4261216 9dc68c5}; do
+for commit in ${RELEASE:-$(sed 1d tests/compatibility/releases/order.txt | tac)}; do
   release=$(tests/compatibility/build-release.sh "$commit")
   tests=(--ignored mixed::)
   [[ -e $release/programs/examples/job_queue ]] || tests+=(--skip mixed::tables::)

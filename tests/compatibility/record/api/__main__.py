@@ -54,7 +54,8 @@ def main(checkout: Path, out: Path) -> None:
 
     documents = Path(metadata["target_directory"]) / "doc"
     pins = Pins(Libraries(documents, sorted(name.replace("-", "_") for name in features)))
-    (out / "api.rs").write_text(pins.source())
+    earlier = [file for file in out.parent.glob("*/api.rs") if file.parent != out]
+    (out / "api.rs").write_text(pins.source(earlier))
     print(*pins.gaps, f"{len(pins.lines)} pins, {len(pins.gaps)} gaps", sep="\n")
 
 

@@ -3,8 +3,11 @@
 mod features;
 mod pins;
 
+use std::collections::HashSet;
 use std::fs;
 use std::path::Path;
+
+use regex::Regex;
 
 /// The release of which only stored data is recorded.
 const BEFORE_PINS: &str = "25291cc";
@@ -31,5 +34,20 @@ fn the_pins_of_every_release_are_compiled() {
         let line = format!("include!(\"../../../releases/{release}/api.rs\");");
         let mut lines = include_str!("api/pins.rs").lines();
         assert!(lines.any(|found| found.trim() == line), "api/pins.rs lacks {line}");
+    }
+}
+
+#[test]
+fn each_pin_is_stored_once() {
+    let number = Regex::new(r"([Pp]in)[0-9]+").unwrap();
+    let mut known = HashSet::new();
+    for (release, record) in records("api.rs") {
+        let record = String::from_utf8(record).unwrap();
+        let (_, pins) = record.split_once("use super::{is, send};\n").unwrap();
+        let one_on_each_line =
+            pins.replace("\n ", " ").replace("\n}", "}").replace("\nimpl", "impl");
+        for pin in number.replace_all(&one_on_each_line, "$1").lines() {
+            assert!(known.insert(pin.to_owned()), "{release} repeats {pin}");
+        }
     }
 }

@@ -24,3 +24,7 @@ mod release_4261216 {
 mod release_c4f9646 {
     include!("../../../releases/c4f9646/api.rs");
 }
+
+mod release_ef5b0b6 {
+    include!("../../../releases/ef5b0b6/api.rs");
+}

@@ -32,6 +32,12 @@ fn a_host_is_rolled_back_until_its_upgrade_is_finished_and_keeps_its_keys() {
         operate(tool, &["backup", text(&root.join(buyers.to_string()))]);
     }
     drop(serve(Old, 5));
+    if Old.hashes_requests() {
+        // Its clusters begin with the present rules, so nothing ends the rollback.
+        assert!(serve(New, 6).process.terminate().success());
+        drop(serve(Old, 7));
+        return;
+    }
 
     let mut seats = serve(New, 6);
     assert!(operate(New, &["status"]).contains("upgrade finish"));

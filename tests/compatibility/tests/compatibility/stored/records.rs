@@ -60,14 +60,21 @@ impl Records {
     }
 }
 
+/// Runs a test for the oldest and the newest release, or for all if `ALL_RELEASES` is set.
 #[allow(clippy::print_stdout, reason = "the output of a failed test names the release")]
 pub(super) fn for_each_release(mut test: impl FnMut(&Records)) {
     static OCCUPIED: Once = Once::new();
-    let releases = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("releases")).unwrap();
-    let releases = releases.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir());
-    let all: Vec<_> = releases.map(|path| Records(path.join("stored"))).collect();
-    assert!(all.len() >= 4, "the records of a release are missing");
+    let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("releases");
+    let order = fs::read_to_string(releases.join("order.txt")).unwrap();
+    let mut all = Vec::from_iter(order.lines().map(|it| Records(releases.join(it).join("stored"))));
+    let folders = fs::read_dir(&releases).unwrap().flatten().filter(|it| it.path().is_dir());
+    assert_eq!(all.len(), folders.count(), "order.txt must list every recorded release");
+    assert!(all.len() >= 5, "the records of a release are missing");
     OCCUPIED.call_once(|| all.iter().for_each(Records::occupy_ports));
+
+    if std::env::var_os("ALL_RELEASES").is_none() {
+        all.drain(1..all.len() - 1);
+    }
     for records in &all {
         println!("release {}", records.release());
         test(records);
