@@ -47,8 +47,13 @@ async fn key_of(bob: &Client) -> Arc<CertifiedKey> {
 /// Answers calls at the returned address until the runtime ends.
 pub(super) async fn listen(bob: &Client) -> SocketAddr {
     let key = Arc::new(AlwaysResolvesServerRawPublicKeys::new(key_of(bob).await));
-    let mut config =
-        ServerConfig::builder().with_client_cert_verifier(Arc::new(AnyKey)).with_cert_resolver(key);
+    let mut config = ServerConfig::builder_with_provider(Arc::new(
+        rustls::crypto::aws_lc_rs::default_provider(),
+    ))
+    .with_safe_default_protocol_versions()
+    .unwrap()
+    .with_client_cert_verifier(Arc::new(AnyKey))
+    .with_cert_resolver(key);
     config.alpn_protocols = vec![b"h2".into()];
     let port = Port(TcpListener::bind(anywhere()).await.unwrap(), Arc::new(config).into());
     let address = port.local_addr().unwrap();
@@ -65,12 +70,14 @@ pub(super) async fn listen(bob: &Client) -> SocketAddr {
 
 /// Makes the first call of a delivery, which is refused.
 pub(super) async fn knock(bob: &Client, address: SocketAddr) {
-    let mut config = ClientConfig::builder()
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AnyKey))
-        .with_client_cert_resolver(Arc::new(AlwaysResolvesClientRawPublicKeys::new(
-            key_of(bob).await,
-        )));
+    let mut config = ClientConfig::builder_with_provider(Arc::new(
+        rustls::crypto::aws_lc_rs::default_provider(),
+    ))
+    .with_safe_default_protocol_versions()
+    .unwrap()
+    .dangerous()
+    .with_custom_certificate_verifier(Arc::new(AnyKey))
+    .with_client_cert_resolver(Arc::new(AlwaysResolvesClientRawPublicKeys::new(key_of(bob).await)));
     config.alpn_protocols = vec![b"h2".into()];
     let client = reqwest::Client::builder().tls_backend_preconfigured(config).no_proxy();
     let url = format!("https://{address}/telegraph.peer.v1.PeerService/Knock");
