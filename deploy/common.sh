@@ -121,7 +121,7 @@ oldest_container() {
   containers | tail -n 1
 }
 
-# Whether a person has typed the command, and can be asked before a step that cannot be undone.
+# Whether a person has typed the command at a terminal.
 is_attended() { [[ $- == *i* && -t 0 && -t 1 && -t 2 ]]; }
 
 # Runs a command of telegraph-manager beside a manager, if possible on this host.
@@ -136,10 +136,6 @@ manager() {
     ! is_attended || terminal=(--interactive --tty)
     docker exec "${terminal[@]}" "$container" /telegraph-manager "$@"
   elif read -r task < <(running_voters 2>/dev/null); then
-    # A job has no terminal at which the program could ask.
-    if is_attended && [[ $* =~ ^(member\ re|upgrade) && ! $* =~ --yes|--dry-run ]]; then
-      confirm "This cannot be undone." || return
-    fi
     beside_task "$task" "$@"
   else
     echo "no manager runs on this host: \`docker stack ps $stack\` shows why, and \`deploy/data.sh list\` lists the backups" >&2

@@ -743,7 +743,6 @@ error-push-service = This browser uses the push service { $service }. The person
 error-push-invalid = This browser has given an invalid address or key for notifications.
 error-push-key = The key for notifications cannot be used ({ $why }).
 not-push-services = expected off, or a list with commas of HOST, HOST:PORT and *.DOMAIN
-browsers-revoke-too = These browsers were paired through { $name }: { $names }. Revoke them, too? [y/N]
 ui-stored-unchecked = The stored password cannot be checked now ({ $why }). You are offline, and it is tried again.
 ui-remote-doubtful = This browser is locked. Your Telegraph has trouble with its connection, so messages may not arrive.
 ui-undelivered-to = { $count ->

@@ -1058,7 +1058,6 @@ help-browsers-invite--username = Nombre de usuario que se propone
 help-browsers-invite--invitation = Enlace de invitación de un amigo, o del operador del servidor
 help-browsers-invite--remote-url = Dirección de la interfaz web remota; por defecto, la última que sirvió `web`
 help-browsers-revoke--with-paired = Revoca también los navegadores que vinculó, directamente o a través de otros
-browsers-revoke-too = Estos navegadores se vincularon a través de { $name }: { $names }. ¿Revocarlos también? [s/N]
 ui-stored-unchecked = Ahora no se puede comprobar la contraseña guardada ({ $why }). Estás sin conexión, y se volverá a intentar.
 ui-remote-doubtful = Este navegador está bloqueado. Tu Telegraph tiene problemas de conexión, así que puede que los mensajes no lleguen.
 ui-undelivered-to = { $count ->

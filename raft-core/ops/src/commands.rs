@@ -20,7 +20,6 @@ use clap::Subcommand;
 use telegraph_proto::admin::change_request::Change;
 
 use crate::backup::source::IdentityFlag;
-use crate::cli::confirmation::Confirmation;
 use crate::commands::backup::BackupArgs;
 use crate::commands::member::ChangeArgs;
 use crate::commands::particulars::{Destination, Particulars, Target};
@@ -69,8 +68,9 @@ pub enum Command<T: Target, D: Destination> {
     /// Move log time forward to the clocks, if `status` says that it is behind. This cannot be
     /// undone.
     AcceptClock {
-        #[command(flatten)]
-        confirmation: Confirmation,
+        /// Confirm that the clocks are right.
+        #[arg(long)]
+        yes: bool,
         #[command(flatten)]
         target: T,
     },
@@ -90,9 +90,7 @@ impl<T: Target, D: Destination> Command<T, D> {
             Self::Restore(args) => Box::pin(args.run(of)).await,
             Self::Recover(args) => Box::pin(args.run(of)).await,
             Self::LogLevel { filter, target } => maintenance::log_level(of, filter, &target).await,
-            Self::AcceptClock { confirmation, target } => {
-                maintenance::accept_clock(of, confirmation, &target).await
-            }
+            Self::AcceptClock { yes, target } => maintenance::accept_clock(of, yes, &target).await,
         }
     }
 }

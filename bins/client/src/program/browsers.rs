@@ -1,7 +1,5 @@
 //! `browsers`: invites, pairs, lists and revokes the browsers of the remote web UI.
 
-use std::io::{self, IsTerminal};
-
 use serde_json::json;
 use telegraph_interface::commands::Response;
 use telegraph_interface::commands::invitation::parse;
@@ -50,7 +48,7 @@ pub(super) async fn run(
         }
         BrowsersAction::Revoke { name, with_paired, .. } => {
             let done = Response::from(match name {
-                Some(name) => revoke(&browsers, &name, with_paired, json)?,
+                Some(name) => revoke(&browsers, &name, with_paired)?,
                 None => browsers.revoke_all().map(|()| phrase!("browsers-revoked"))?,
             });
             (json!(done), done.text())
@@ -59,15 +57,9 @@ pub(super) async fn run(
     Ok(if json { value.to_string() } else { text })
 }
 
-fn revoke(
-    browsers: &Browsers,
-    name: &str,
-    with_paired: bool,
-    json: bool,
-) -> Result<Phrase, CommandError> {
+fn revoke(browsers: &Browsers, name: &str, with_paired: bool) -> Result<Phrase, CommandError> {
     let names = browsers.paired_through(name)?.join(", ");
-    let may_ask = !names.is_empty() && !json && io::stdin().is_terminal();
-    if with_paired || (may_ask && is_affirmed(&t!("browsers-revoke-too", name, names))) {
+    if with_paired {
         let names = browsers.revoke_with_paired(name, None)?.join(", ");
         return Ok(phrase!("browsers-revoked-together", names));
     }
@@ -76,12 +68,6 @@ fn revoke(
         output::note(&t!("browsers-remain", name, names));
     }
     Ok(phrase!("browser-revoked", name))
-}
-
-fn is_affirmed(question: &str) -> bool {
-    output::note(question);
-    let typed = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
-    ["y", "yes", "s", "si", "sí"].iter().any(|word| telegraph_input::is_word(&typed, word))
 }
 
 fn line(browser: &Browser) -> String {

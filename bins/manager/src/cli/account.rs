@@ -5,7 +5,6 @@ use std::process::ExitCode;
 use chrono::{DateTime, Local};
 use clap::{Args, Subcommand};
 use raft_core_ops::admin::query::ANSWER_TIMEOUT;
-use raft_core_ops::cli::confirmation::{Confirmation, has_terminal};
 use serde_json::{Value, json};
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{
@@ -39,12 +38,12 @@ pub(crate) enum AccountCommand {
     /// End all sessions of an account. Its owner can log in again.
     EndSessions(ActArgs),
     /// Delete an account forever. Its name is never given out again.
-    #[command(mut_arg("yes", |yes| yes.required(!has_terminal())))]
     Delete {
         #[command(flatten)]
         act: ActArgs,
-        #[command(flatten)]
-        confirmation: Confirmation,
+        /// Confirm the deletion, which cannot be undone.
+        #[arg(long, required = true)]
+        yes: bool,
     },
     /// Print a code that allows one registration at managers with `--registration invite`.
     Invite {
@@ -90,10 +89,7 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
         AccountCommand::EndSessions(act) => {
             change(act, Action::EndSessions, "is logged out of all sessions").await?;
         }
-        AccountCommand::Delete { act, confirmation } => {
-            confirmation.ask(&format!("This deletes {}, and cannot be undone.", act.account))?;
-            change(act, Action::Delete, "is deleted").await?;
-        }
+        AccountCommand::Delete { act, .. } => change(act, Action::Delete, "is deleted").await?,
         AccountCommand::Invite {
             link: wants_link,
             valid_for: DurationFlag(time),

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use raft_core_ops::cli::confirmation::Confirmation;
+use raft_core_ops::cli::confirmation::IgnoredYes;
 use raft_core_ops::commands::certs::{print_recipients, renew, rotate};
 use telegraph_service::certs::{self, Files};
 use telegraph_service::operator::roster::signer::check_rotation;
@@ -38,7 +38,7 @@ pub(crate) enum CertsCommand {
         #[command(flatten)]
         files: FilesArgs,
         #[command(flatten)]
-        confirmation: Confirmation,
+        _yes: IgnoredYes,
     },
     /// Print the SHA-256 fingerprint of a CA certificate.
     Fingerprint {
@@ -87,13 +87,13 @@ pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
         CertsCommand::Renew(IssueArgs { files, host }) => {
             renew(&files.files().shared(), &host).map(|()| ExitCode::SUCCESS)
         }
-        CertsCommand::Rotate { files, confirmation } => {
+        CertsCommand::Rotate { files, .. } => {
             let files = files.files();
             check_rotation(&files)?;
             let for_clients = "If they have a roster, then run `roster renew`. Clients learn the \
                 new CA within minutes of being online, which may take weeks for all of them; \
                 those that miss it need the file by hand.";
-            rotate(&files.shared(), confirmation, for_clients).map(|()| ExitCode::SUCCESS)
+            rotate(&files.shared(), for_clients).map(|()| ExitCode::SUCCESS)
         }
         CertsCommand::Fingerprint { file, ca } => {
             let path = file.or(ca).unwrap_or_default();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use raft_core_disk::text;
-use raft_core_ops::cli::confirmation::Confirmation;
+use raft_core_ops::cli::confirmation::IgnoredYes;
 use serde_json::json;
 use telegraph_proto::roster::{Roster, fingerprints};
 use telegraph_service::operator::roster::draft::{Draft, describe};
@@ -36,7 +36,7 @@ pub(crate) enum UpgradeCommand {
         #[arg(long, value_name = "TIME", default_value = "30m")]
         timeout: DurationFlag,
         #[command(flatten)]
-        confirmation: Confirmation,
+        _yes: IgnoredYes,
     },
 }
 
@@ -132,8 +132,7 @@ impl SigningArgs {
 }
 
 pub(crate) async fn upgrade(command: UpgradeCommand) -> Result<ExitCode> {
-    let UpgradeCommand::Finish { socket, timeout, confirmation } = command;
-    confirmation.ask("This begins the key log. Releases without it can never run here again.")?;
+    let UpgradeCommand::Finish { socket, timeout, .. } = command;
     roster::finish_upgrade(&socket.data_dir()?, timeout.0).await?;
     let done = "the upgrade is finished. Next, if there is no roster yet: `roster renew`";
     print::result(socket.json, &json!({ "finished": true }), done);

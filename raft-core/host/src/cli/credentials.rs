@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use raft_core_ops::certs::Files;
-use raft_core_ops::cli::confirmation::Confirmation;
+use raft_core_ops::cli::confirmation::IgnoredYes;
 use raft_core_ops::cli::output::{line, table};
 use raft_core_ops::commands::certs::{print_recipients, renew, rotate};
 use raft_core_ops::program::Program;
@@ -22,7 +22,7 @@ pub(super) enum CertsCommand {
         #[command(flatten)]
         files: Directory,
         #[command(flatten)]
-        confirmation: Confirmation,
+        _yes: IgnoredYes,
     },
 }
 
@@ -67,7 +67,7 @@ pub(super) enum TokenCommand {
         #[arg(long)]
         older: bool,
         #[command(flatten)]
-        confirmation: Confirmation,
+        _yes: IgnoredYes,
         #[command(flatten)]
         file: TokenFile,
     },
@@ -88,8 +88,8 @@ impl CertsCommand {
                 Ok(files.initialise(&host).map(|()| print_recipients(&files))?)
             }
             Self::Renew(Issue { files, host }) => renew(&Files::of(program, &files.dir), &host),
-            Self::Rotate { files, confirmation } => {
-                rotate(&Files::of(program, &files.dir), confirmation, "Give it to all clients too.")
+            Self::Rotate { files, .. } => {
+                rotate(&Files::of(program, &files.dir), "Give it to all clients too.")
             }
         }
     }
@@ -101,10 +101,9 @@ impl TokenCommand {
             Self::Add { name, allow, another, file } => {
                 line(&tokens::add(&file.tokens, name.trim(), &allow, another)?)
             }
-            Self::Revoke { name, older, confirmation, file } => {
+            Self::Revoke { name, older, file, .. } => {
                 let name = name.trim();
                 let which = if older { "the older tokens" } else { "all tokens" };
-                confirmation.ask(&format!("This revokes {which} of {name} for good."))?;
                 tokens::revoke(&file.tokens, name, older)?;
                 let file = file.tokens.display();
                 line(&format!("Revoked {which} of {name}. Copy {file} to all nodes."));

@@ -1,4 +1,7 @@
 //! Asks a person before a step that cannot be undone.
+//!
+//! A script inherits the terminal from which it was started, and would hang at a question. So a
+//! command that was released without one never gains one.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -12,8 +15,8 @@ pub struct Confirmation {
 }
 
 impl Confirmation {
-    /// Shows the consequence at a terminal, and fails unless the answer is yes. A script has no
-    /// terminal, and is not asked. Blocks.
+    /// Shows the consequence at a terminal, and fails unless the answer is yes. Without a
+    /// terminal, nobody is asked. Blocks.
     pub fn ask(self, consequence: &str) -> anyhow::Result<()> {
         if self.yes || !has_terminal() {
             return Ok(());
@@ -25,14 +28,17 @@ impl Confirmation {
         anyhow::ensure!(agrees, "nothing was done");
         Ok(())
     }
+}
 
-    /// Returns `true` if the flag is missing, and nobody can be asked.
-    pub(crate) fn is_unattainable(self) -> bool {
-        !self.yes && !has_terminal()
-    }
+/// The flag `--yes` of a command that asks nothing. Scripts for 0.1.2 pass it.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct IgnoredYes {
+    /// Has no effect, because this command asks no question.
+    #[arg(long)]
+    yes: bool,
 }
 
 /// Returns `true` if a person can see a question and answer it.
-pub fn has_terminal() -> bool {
+fn has_terminal() -> bool {
     io::stdin().is_terminal() && io::stderr().is_terminal()
 }

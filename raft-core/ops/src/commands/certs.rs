@@ -2,7 +2,6 @@
 
 use crate::certs::Files;
 use crate::certs::rotation::RotationStep;
-use crate::cli::confirmation::Confirmation;
 use crate::cli::output::line;
 
 const MOUNTS: &str = "A container that mounts single files sees the new ones after a restart.";
@@ -26,12 +25,8 @@ pub fn renew(files: &Files, hosts: &[String]) -> anyhow::Result<()> {
 }
 
 /// Takes the next step of a rotation. `for_clients` tells how clients get a changed `ca.pem`.
-pub fn rotate(files: &Files, confirmation: Confirmation, for_clients: &str) -> anyhow::Result<()> {
+pub fn rotate(files: &Files, for_clients: &str) -> anyhow::Result<()> {
     let noun = files.program.noun;
-    confirmation.ask(&format!(
-        "This takes the next of three steps to a new CA, and cannot be undone. Every {noun} must \
-         have loaded the files of the previous step, if there was one."
-    ))?;
     let [ca, cert, key] = [&files.ca, &files.cert, &files.key].map(|path| path.display());
     line(&match files.rotate()? {
         RotationStep::Announced => format!(

@@ -8,7 +8,6 @@ use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_proto::admin::clock_service_client::ClockServiceClient;
 use telegraph_proto::admin::{AcceptClockRequest, LogFilter};
 
-use crate::cli::confirmation::Confirmation;
 use crate::cli::output::result;
 use crate::commands::particulars::{Particulars, Target};
 
@@ -31,18 +30,16 @@ pub(super) async fn log_level(
 /// Moves log time forward to the clocks.
 pub(super) async fn accept_clock(
     of: &Particulars,
-    confirmation: Confirmation,
+    is_confirmed: bool,
     target: &impl Target,
 ) -> anyhow::Result<ExitCode> {
-    let consequence = format!(
-        "`accept-clock` moves log time forward to the clocks, and cannot be undone. {}",
+    anyhow::ensure!(
+        is_confirmed || !of.clock_needs_yes,
+        "nothing was done: `accept-clock` moves log time forward to the clocks, and cannot be \
+         undone. {} If the clocks are right, repeat the command with --yes",
         of.clock_consequence
     );
-    anyhow::ensure!(
-        !(of.clock_needs_yes && confirmation.is_unattainable()),
-        "nothing was done: {consequence} If the clocks are right, repeat the command with --yes"
-    );
-    confirmation.ask(&consequence)?;
+
     let accept = async |to| ClockServiceClient::new(to).accept_clock(AcceptClockRequest {}).await;
     target.node(of.program, QUORUM_TIMEOUT)?.call(accept).await?;
     let noun = of.program.noun;

@@ -10,7 +10,7 @@ use telegraph_proto::admin::change_request::Change;
 use telegraph_proto::admin::{ChangeReply, ChangeRequest, Replacement};
 
 use crate::admin::overview::spare;
-use crate::cli::confirmation::Confirmation;
+use crate::cli::confirmation::IgnoredYes;
 use crate::cli::output::{change_as_json, line, print_change, print_members};
 use crate::commands::particulars::{Particulars, Target};
 
@@ -34,7 +34,7 @@ pub enum MemberCommand<T: Target> {
         #[command(flatten)]
         how: ChangeArgs<T>,
         #[command(flatten)]
-        confirmation: Confirmation,
+        _yes: IgnoredYes,
     },
     /// Remove a member. It stops, and can return only with an empty data directory.
     Remove {
@@ -43,7 +43,7 @@ pub enum MemberCommand<T: Target> {
         #[command(flatten)]
         how: ChangeArgs<T>,
         #[command(flatten)]
-        confirmation: Confirmation,
+        _yes: IgnoredYes,
     },
 }
 
@@ -72,29 +72,15 @@ impl<T: Target> MemberCommand<T> {
                 Ok(ExitCode::SUCCESS)
             }
             Self::Promote { member, how } => how.make(of, Change::Promote(member)).await,
-            Self::Replace { old, new, how, confirmation } => {
-                how.confirm_removal(confirmation, &old)?;
+            Self::Replace { old, new, how, .. } => {
                 how.make(of, Change::Replace(Replacement { old, new })).await
             }
-            Self::Remove { member, how, confirmation } => {
-                how.confirm_removal(confirmation, &member)?;
-                how.make(of, Change::Remove(member)).await
-            }
+            Self::Remove { member, how, .. } => how.make(of, Change::Remove(member)).await,
         }
     }
 }
 
 impl<T: Target> ChangeArgs<T> {
-    fn confirm_removal(&self, confirmation: Confirmation, member: &str) -> anyhow::Result<()> {
-        if self.dry_run {
-            return Ok(());
-        }
-        confirmation.ask(&format!(
-            "This removes {member}, which can never return with its present data. --dry-run shows \
-             what that means for the quorum."
-        ))
-    }
-
     /// Makes a change, or only tries it, and prints its effect.
     pub async fn make(&self, of: &Particulars, change: Change) -> anyhow::Result<ExitCode> {
         let &Self { ref target, dry_run, timeout } = self;

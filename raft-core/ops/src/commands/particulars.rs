@@ -22,7 +22,7 @@ pub struct Particulars {
     pub audit_log: Option<AuditLog>,
     /// Sentences about what the service loses when log time jumps.
     pub clock_consequence: &'static str,
-    /// Whether `accept-clock` refuses a script that does not give `--yes`.
+    /// Whether `accept-clock` refuses to run without `--yes`.
     pub clock_needs_yes: bool,
     /// The operator's next step after the voters have changed.
     pub after_new_voters: Option<&'static str>,

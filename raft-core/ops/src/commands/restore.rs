@@ -15,19 +15,19 @@ use crate::backup::catalogue::Backup;
 use crate::backup::request::BACKED_UP;
 use crate::backup::restore::{HoldGuard, RivalGuard, give_to_owner, running_others, wanted};
 use crate::backup::source::{self, IdentityFlag, PlainFile};
-use crate::cli::confirmation::Confirmation;
+use crate::cli::confirmation::{Confirmation, IgnoredYes};
 use crate::cli::output::{line, warning};
 use crate::commands::particulars::{Destination, NewNode, Particulars};
 
 #[derive(Debug, Args)]
 pub struct RestoreArgs<D: Destination> {
     /// File from `backup`, s3:// URL from `backups`, or - for standard input. If it is empty or
-    /// foreign, a terminal is asked first.
+    /// foreign, a warning says so.
     file: PathBuf,
     #[command(flatten)]
     identity: IdentityFlag,
     #[command(flatten)]
-    confirmation: Confirmation,
+    _yes: IgnoredYes,
     #[command(flatten)]
     rivals: RivalGuard,
     #[command(flatten)]
@@ -64,11 +64,14 @@ pub struct CompareArgs {
 }
 
 impl CompareArgs {
-    /// Warns and asks as `restore` does. A backup that it cannot open is judged by its name.
+    /// Warns as `restore` does, and then asks. A backup that it cannot open is judged by its name.
     pub async fn run(&self, of: &Particulars) -> anyhow::Result<()> {
         let backup = Backup::read(&self.file, of.content).ok();
         let doubt = backup.and_then(|it| it.doubt(self.backup_dir.as_deref(), of.content));
-        confirm_choice(&self.file, doubt, self.confirmation).await
+        if warn_of_choice(&self.file, doubt).await {
+            self.confirmation.ask("The service will have only what this backup holds.")?;
+        }
+        Ok(())
     }
 }
 
@@ -84,8 +87,7 @@ impl<D: Destination> RestoreArgs<D> {
         let plain = PlainFile::of(&self.file, identity, &config.data_dir).await?;
         let backup = Backup::read(&plain.path, of.content)?.named(&self.file);
         let doubt = backup.doubt(backup_dir.as_deref(), of.content);
-        confirm_choice(&self.file, doubt, self.confirmation).await?;
-        // This follows the question, during which another cluster may have started.
+        warn_of_choice(&self.file, doubt).await;
         let wanted = wanted(config.clone(), attempt);
         Box::pin(self.rivals.check(of.program, &config, &plain.path, &wanted)).await?;
         let restored = restore(&plain.path, &wanted)?;
@@ -148,19 +150,15 @@ impl<D: Destination> RecoverArgs<D> {
     }
 }
 
-/// Warns, and asks at a terminal, if the content or the name of a backup suggests a wrong choice.
-async fn confirm_choice(
-    file: &Path,
-    doubt_of_content: Option<String>,
-    confirmation: Confirmation,
-) -> anyhow::Result<()> {
+/// Warns, and returns `true`, if the content or the name of a backup suggests a wrong choice.
+async fn warn_of_choice(file: &Path, doubt_of_content: Option<String>) -> bool {
     let mut doubts = Vec::from_iter(doubt_of_content);
     doubts.extend(source::doubt(file).await);
     if doubts.is_empty() {
-        return Ok(());
+        return false;
     }
     warning(&doubts.join(" "));
-    confirmation.ask("The service will have only what this backup holds.")
+    true
 }
 
 fn record(of: &Particulars, data_dir: &Path, act: &'static str, subject: String) {

@@ -95,9 +95,9 @@ fn a_damaged_log_is_reported_with_its_remedy_but_a_torn_tail_is_not() {
 }
 
 #[test]
-fn what_cannot_be_undone_asks_only_at_a_terminal() {
+fn a_script_that_has_inherited_a_terminal_is_asked_nothing() {
     with_both(|site| {
-        // The exit codes are those with consent, and of a script without `--yes`. No node runs.
+        // The exit codes are those with and without `--yes`. No node runs.
         let common = [
             ("member remove n1", 69, 69),
             ("member replace n1 n2", 69, 69),
@@ -117,15 +117,10 @@ fn what_cannot_be_undone_asks_only_at_a_terminal() {
                 Terminal::start(&site.command(&format!("{line} --yes"))).ends(),
                 Some(confirmed)
             );
-            for (answer, code) in [("\r", 1), ("Yes\r", confirmed)] {
-                let terminal = Terminal::start(&site.command(line));
-                terminal.see("Continue?").keys(answer);
-                assert_eq!(terminal.ends(), Some(code), "{line}");
-            }
+            assert_eq!(Terminal::start(&site.command(line)).ends(), Some(scripted), "{line}");
         }
-        // The call that was declined has taken no step.
+        // Each of the three calls has taken a step.
         site.ends("certs rotate --dir certs", 0, "Step 1 of 3");
-        assert_eq!(Terminal::start(&site.command("member remove n1 --dry-run")).ends(), Some(69));
     });
 }
 

@@ -93,10 +93,9 @@ fn the_backups_of_a_reinstallation_stand_out_although_it_has_the_same_cluster_id
             ("copy --backup-dir backups", "ANOTHER INSTALLATION than backups/good.backup"),
         ] {
             let restore = format!("restore {file} {}", site.alone(1, 1));
-            let terminal = Terminal::start(&site.command(&restore));
-            terminal.see("Continue?").keys("n\r");
-            assert!(terminal.ends() == Some(1) && !site.path("n1").exists());
-            site.ends(&restore, 0, words);
+            assert_eq!(Terminal::start(&site.command(&restore)).ends(), Some(0));
+            fs::remove_dir_all(site.path("n1")).unwrap();
+            site.ends(&format!("{restore} --yes"), 0, words);
             if site.kind == Kind::Manager {
                 site.ends(&format!("volume compare {file}"), 0, words);
             }
@@ -106,7 +105,7 @@ fn the_backups_of_a_reinstallation_stand_out_although_it_has_the_same_cluster_id
         // An empty neighbour raises no doubt, and a restored cluster continues its installation.
         fs::remove_file(site.path("backups/foreign.backup")).unwrap();
         let restore = format!("restore backups/good.backup {}", site.alone(1, 1));
-        assert_eq!(Terminal::start(&site.command(&restore)).ends(), Some(0));
+        assert!(!site.ends(&restore, 0, "Restored").contains("ANOTHER"));
         site.ends("backup backups/later.backup --data-dir n1", 0, "");
         assert_eq!(site.objects("backups backups")[2]["installation"], 1);
         if site.kind == Kind::Host {
