@@ -12,7 +12,7 @@ pub(crate) fn check(source: &Source) -> Vec<Violation> {
     let mut violations: Vec<Violation> = long_lines(source).collect();
     let lines = production_lines(source);
     if !source.is_test() && lines > FILE_MAX_LINES {
-        let what = format!("{lines} lines without tests; at most {FILE_MAX_LINES}");
+        let what = format!("{lines} lines of code without tests; at most {FILE_MAX_LINES}");
         violations.push(source.violation(1, what));
     }
     violations
@@ -41,18 +41,18 @@ fn long_lines(source: &Source) -> impl Iterator<Item = Violation> + '_ {
     })
 }
 
-/// Lines but those that hold nothing except what is for tests.
+/// Counts the lines with code that is not for tests. Comments and blank lines are free.
 fn production_lines(source: &Source) -> usize {
-    let lines = source.code.lines().zip(source.production.lines());
-    lines.filter(|(code, production)| code == production).count()
+    source.production.lines().filter(|line| !line.trim().is_empty()).count()
 }
 
 #[test]
-fn a_long_file_is_found_and_its_tests_do_not_count() {
-    let body = "const A: u8 = 0;\n".repeat(FILE_MAX_LINES);
+fn a_long_file_is_found_and_only_its_code_counts() {
+    let body =
+        "/// Why.\nconst A: u8 = 0; // Why.\n\n/* Why,\nand why. */\n".repeat(FILE_MAX_LINES);
     let tests = format!("#[cfg(test)]\nmod tests {{\n{}}}\n", "    use super::*;\n".repeat(500));
     assert_eq!(check(&Source::new("a/src/a.rs", &format!("{body}{tests}"))), []);
-    let found = check(&Source::new("a/src/a.rs", &format!("//! One more.\n{body}{tests}")));
+    let found = check(&Source::new("a/src/a.rs", &format!("mod one_more;\n{body}{tests}")));
     assert_eq!(found.len(), 1);
     assert!(found[0].to_string().starts_with("a/src/a.rs:1 401 lines"), "{}", found[0]);
 }
