@@ -81,7 +81,7 @@ tables() {
 # Each runs $2 of its kind from seed $1 on, and sets `failed`. A batch that ends before
 # its first cycle, or is interrupted, did not take place.
 seeds() {
-  cargo run --locked --release --package raft-core-sim -- --start "$1" --seeds "$2" | tee "$output" || failed=1
+  cargo run --locked --profile simulation --package raft-core-sim -- --start "$1" --seeds "$2" | tee "$output" || failed=1
   grep -q '^[0-9]* runs in ' "$output"
   ! grep -q '^seed [0-9]* fails' "$output" || failed=$(grep -c '^seed [0-9]* fails' "$output")
 }
@@ -132,7 +132,7 @@ case ${1:-} in
   *) sed -n '2,16s/^# \?//p' raft-core/sim/continue.sh >&2; exit 2 ;;
 esac
 for ((left = ${2:-$batch}; left > 0; left -= batch)); do
-  if [[ -n $(git status --porcelain -- . ':!*.md' ":!$ledger" ':!.ci/passed') ]]; then
+  if [[ -n $(git status --porcelain -- . ':!*.md' ":!$ledger") ]]; then
     echo "the ledger names the commit that ran: commit the changes first" >&2
     exit 1
   fi

@@ -106,7 +106,7 @@ const REGRESSIONS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/regressions.txt"
 const RUNS_PER_BUG: usize = 300;
 
 /// Simulates `seeds` runs from `start` on. Prints each violation with the command that repeats it,
-/// adds its seed to the regressions, and fails if there is one.
+/// and fails if there is one.
 #[allow(clippy::print_stdout, reason = "this is its output")]
 pub(crate) fn run(
     start: u64,
@@ -152,7 +152,7 @@ pub(crate) fn run(
                     writeln!(file, "{}", serde_json::json!({ "seed": seed, "violation": why }))?;
                 }
                 if !failed_once.contains(&seed) {
-                    writeln!(OpenOptions::new().append(true).open(REGRESSIONS)?, "{seed} {why}")?;
+                    println!("if this is a bug, add to regressions.txt: {seed} {why}\n");
                 }
             }
         }

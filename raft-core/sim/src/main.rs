@@ -1,10 +1,10 @@
 //! Simulates clusters of raft-core with faults.
 //!
 //! ```text
-//! cargo run --release -p raft-core-sim -- --seeds 1000 --start 1 --json runs.json
-//! cargo run --release -p raft-core-sim -- --replay 17 --log raft_core=debug
-//! cargo run --release -p raft-core-sim -- --shrink 17
-//! cargo run --release -p raft-core-sim -- --find-bugs
+//! cargo run --profile simulation -p raft-core-sim -- --seeds 1000 --start 1 --json runs.json
+//! cargo run --profile simulation -p raft-core-sim -- --replay 17 --log raft_core=debug
+//! cargo run --profile simulation -p raft-core-sim -- --shrink 17
+//! cargo run --profile simulation -p raft-core-sim -- --find-bugs
 //! ```
 //!
 //! Each run is a cluster of three to seven complete nodes, with their own log, snapshots, wire
@@ -129,9 +129,13 @@ struct Arguments {
     find_bugs: bool,
 }
 
-#[allow(clippy::print_stdout, reason = "this is a program for the command line")]
+#[allow(clippy::print_stdout, clippy::print_stderr, reason = "this is its output")]
 fn main() -> anyhow::Result<ExitCode> {
     let arguments = Arguments::parse();
+    if !cfg!(debug_assertions) {
+        eprintln!("warning: this build checks no assertions; use `{}`", process::COMMAND);
+    }
+
     let (without, bug) = (arguments.without.into_iter().collect(), arguments.bug);
     if let Some(seed) = arguments.replay {
         if let Some(filter) = arguments.log {

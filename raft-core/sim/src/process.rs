@@ -19,7 +19,7 @@ const SCRATCH: &str = "SIM_SCRATCH";
 const LONGEST: Duration = Duration::from_secs(180);
 
 /// Command that runs this program, without its arguments.
-pub(crate) const COMMAND: &str = "cargo run --release -p raft-core-sim --";
+pub(crate) const COMMAND: &str = "cargo run --profile simulation -p raft-core-sim --";
 
 /// A run: its seed determines everything else.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -34,7 +34,7 @@ impl Site {
 
 /// Comparison with the screens in `golden/`.
 pub trait Golden {
-    /// Waits until the screen is that of a file. With `BLESS` set, it then replaces the file.
+    /// Waits until the screen is that of a file. A failure saves the actual screen.
     fn matches(&self, name: &str) -> &Self;
 }
 
@@ -44,12 +44,10 @@ impl Golden for Terminal {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/{name}.txt"));
         let golden = fs::read_to_string(&path).unwrap_or_default();
         if poll(patience(), 40, || (self.text() == golden).then_some(())).is_none() {
-            assert!(
-                std::env::var_os("BLESS").is_some(),
-                "{name} is\n{}instead of\n{golden}",
-                self.text()
-            );
-            fs::write(path, self.text()).unwrap();
+            let screen = self.text();
+            let actual = std::env::temp_dir().join(format!("{name}-{}.txt", std::process::id()));
+            fs::write(&actual, &screen).unwrap();
+            panic!("{name} is\n{screen}instead of\n{golden}To accept it: cp {actual:?} {path:?}");
         }
         self
     }

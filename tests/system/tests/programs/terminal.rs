@@ -1,5 +1,5 @@
-//! The TUI in a pseudo-terminal. `BLESS=1` rewrites the golden screens, of which some belong to
-//! `--test quick`. `PATIENCE=SECONDS` shortens the wait for a screen in a test that fails.
+//! The TUI in a pseudo-terminal. A test whose golden screen differs says how to accept the new
+//! one. `PATIENCE=SECONDS` shortens the wait for a screen in a test that fails.
 
 mod attaching;
 mod commands;
