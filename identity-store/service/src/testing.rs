@@ -16,4 +16,6 @@ mod system;
 
 pub use cluster::Cluster;
 #[doc(hidden)]
+pub use cluster::{STRANGERS, renew_roster};
+#[doc(hidden)]
 pub use {network::*, plan::*, population::*, system::*, telegraph_test_support::*};

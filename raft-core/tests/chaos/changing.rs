@@ -75,6 +75,7 @@ async fn a_joint_change_needs_both_majorities_and_is_ended_after_a_restart_in_it
         let mut time = Duration::from_millis(500);
         while !leader.replace(leaves, 4, time).await.unwrap_err().may_have_happened() {
             time *= 2;
+            assert!(time < Duration::from_mins(10), "the change never begins");
         }
         let is_written = || (1..=4).all(|id| witness.last(id) > before.index);
         let is_answered = || leader.members().changing && leader.lag(prompt) == Some(0);

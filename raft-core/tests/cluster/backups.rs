@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft_core::offline::backup::{backup_before, verify_backup};
 use raft_core::offline::pending::save_stream;
-use telegraph_test_support::until;
+use telegraph_test_support::{retry, until};
 
 use super::harness::{Cluster, TIMEOUT, purged, snapshot_files, steady};
 use super::operator::{risen, settings};
@@ -83,7 +83,7 @@ async fn a_damaged_snapshot_reaches_no_backup_and_is_written_again() {
     fs::write(&snapshot, bytes).unwrap();
     let error = node.begin_backup(TIMEOUT).await.unwrap_err().to_string();
     assert!(error.contains("writes a new one"), "{error}");
-    until("a new snapshot", async || node.begin_backup(TIMEOUT).await.is_ok()).await;
+    retry(&["writes a new one"], || node.begin_backup(TIMEOUT)).await.unwrap();
     let file = cluster.scratch("saved");
     node.begin_backup(TIMEOUT).await.unwrap().save(&file).await.unwrap();
     verify_backup(&file).unwrap();

@@ -60,7 +60,9 @@ async fn keys_survive_a_snapshot_an_election_and_a_restart() {
     assert!(cluster.kept(away).with(|held| held.restores) >= 1);
     cluster.halt(away).await;
     cluster.start(away).await;
+    let mut transfers = 0..100;
     while cluster.leader().await != away {
+        transfers.next().expect("the leadership is transferred");
         let _ = cluster.node(cluster.leader().await).transfer_leadership(Some(away)).await;
         sleep(SECOND).await;
     }
@@ -103,7 +105,9 @@ async fn keys_that_are_kept_as_sessions_leave_room_for_sessions() {
         held.records.extend((1..131_072 - 4096 - 10).map(|key| (name(key << 8), record.clone())));
     });
     cluster.start(id).await;
+    let mut transfers = 0..100;
     while cluster.leader().await != id {
+        transfers.next().expect("the leadership is transferred");
         let _ = cluster.node(cluster.leader().await).transfer_leadership(Some(id)).await;
         sleep(SECOND).await;
     }

@@ -89,7 +89,10 @@ async fn what_fails_and_what_takes_too_long_is_counted_apart() {
     let unknown = "raft_propose_seconds_count{outcome=\"unknown\"}";
     // If the leader receives the command too late to propose it, it refuses the command. Retry in
     // that case.
-    while !cluster.node(leader).propose("lost", timeout).await.unwrap_err().may_have_happened() {}
+    let mut retries = 0..100;
+    while !cluster.node(leader).propose("lost", timeout).await.unwrap_err().may_have_happened() {
+        retries.next().expect("the leader proposes the command");
+    }
     assert_eq!(sample(&cluster, leader, unknown), 1.0);
     cluster.node(leader).wait_for_read(ReadLevel::Linearizable, timeout).await.unwrap_err();
     let failed = "raft_read_barrier_seconds_count{outcome=\"failed\"}";

@@ -56,7 +56,15 @@ pub fn signal(name: &str, process: u32) -> anyhow::Result<()> {
 
 /// Runs one of our programs until it ends.
 pub fn run(binary: &str, arguments: &[impl AsRef<OsStr>]) -> Output {
-    clean_command(built(binary)).args(arguments).stdin(Stdio::null()).output().expect("it runs")
+    let output = clean_command(built(binary)).args(arguments).stdin(Stdio::null()).output();
+    output.inspect(assert_no_crash).expect("it runs")
+}
+
+/// Fails if a program has panicked or died of a signal, so that no loop around it can hide that.
+pub fn assert_no_crash(output: &Output) {
+    const PANIC: i32 = 101;
+    let has_crashed = matches!(output.status.code(), None | Some(PANIC));
+    assert!(!has_crashed, "the program crashed: {}", shown(output));
 }
 
 /// Works like [`run`] for a command that must succeed.
@@ -82,8 +90,16 @@ pub fn shown(output: &Output) -> String {
 }
 
 /// Returns the path of one of our programs, and builds them if only the test was built.
+///
+/// If `SHIPPED_PROGRAMS` names the output of `deploy/compile.sh`, its programs are used instead.
 pub fn built(binary: &str) -> PathBuf {
     static BUILT: OnceLock<()> = OnceLock::new();
+    if let Some(shipped) = std::env::var_os("SHIPPED_PROGRAMS")
+        && ["telegraph", "telegraph-manager", "telegraph-relay"].contains(&binary)
+    {
+        return Path::new(&shipped).join(binary);
+    }
+
     let test = std::env::current_exe().expect("this test has a path");
     let directory = test.parent().and_then(Path::parent).expect("target/PROFILE/deps/TEST");
     BUILT.get_or_init(|| {

@@ -9,17 +9,20 @@ mod environment;
 mod files;
 mod ports;
 mod process;
+mod retries;
 #[cfg(all(unix, feature = "terminal"))]
 mod terminal;
 mod waiting;
 
-pub use child::{Child, assert_one_passes, built, run, shown, signal, succeed};
+pub use child::{Child, assert_no_crash, assert_one_passes, built, run, shown, signal, succeed};
 pub use environment::{clean_command, this_test_program, wrapped};
 pub use files::{files_below, text};
 pub use ports::{free_address, free_port, reserve};
 pub use process::Process;
+pub use retries::{retry, retry_command};
 #[cfg(all(unix, feature = "terminal"))]
 pub use terminal::Terminal;
 pub use waiting::{
-    PATIENCE, comes_true, eventually, poll, spin_until, until, until_some, until_within, wait_until,
+    BUSY_ROUND_TRIP, PATIENCE, comes_true, eventually, poll, spin_until, until, until_some,
+    until_within, wait_until,
 };

@@ -48,7 +48,9 @@ async fn who_starts_an_older_device_again_with_the_password_is_there_again() {
     let replaced = again.go_online(anywhere(), None).await.unwrap_err();
     assert_eq!(replaced.exit_code(), 6);
     // `renew` does not wait for a slow manager, so it may take several attempts.
-    while again.go_online(anywhere(), None).await.is_err() {
+    let mut retries = 0..20;
+    while let Err(error) = again.go_online(anywhere(), None).await {
+        assert!(error.exit_code() == replaced.exit_code() && retries.next().is_some(), "{error}");
         again.renew(&password(PASSWORD)).await.unwrap();
     }
     // A session that was ended on purpose stays ended.

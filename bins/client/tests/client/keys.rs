@@ -10,6 +10,7 @@ use peer_messaging::{DeliveryStage, MessageId, RecoveryCode};
 use telegraph_manager::Manager;
 use telegraph_proto::account::AccountId;
 use telegraph_sdk::{Client, ClientError};
+use telegraph_service::testing::renew_roster;
 use telegraph_test_support::until_within;
 
 use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, name, password};
@@ -21,7 +22,7 @@ const THIRD: &str = "the third password";
 async fn signed(site: &Site) -> Manager {
     let manager = site.manager().await;
     manager.wait_until_ready().await;
-    until("a roster", async || Box::pin(manager.renew_roster(&site.authority)).await.is_ok()).await;
+    renew_roster(&manager, &site.authority).await.unwrap();
     manager
 }
 

@@ -91,7 +91,9 @@ async fn who_ends_or_only_logs_in_is_not_listed_as_online() {
         bob.go_offline().await.unwrap();
         alice.peers().await.unwrap().iter().all(|peer| peer.username != "bob")
     };
+    let mut retries = 0..20;
     while !is_gone().await {
+        retries.next().expect("going offline never reached the managers");
         bob.go_online(anywhere(), None).await.unwrap();
     }
     bob.go_online(anywhere(), None).await.unwrap();

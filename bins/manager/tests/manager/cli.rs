@@ -18,7 +18,9 @@ use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::fs::{Mode, OFlags, open};
-use telegraph_service::testing::{Child, Ports, System, clean_command, eventually, reserve};
+use telegraph_service::testing::{
+    Child, Ports, System, assert_no_crash, clean_command, eventually, reserve,
+};
 use tokio::net::TcpSocket;
 
 /// Time limit for any step, even on a very busy machine.
@@ -31,7 +33,7 @@ fn program(arguments: &[&str]) -> Command {
 }
 
 fn output(arguments: &[&str]) -> Output {
-    program(arguments).stdin(Stdio::null()).output().unwrap()
+    program(arguments).stdin(Stdio::null()).output().inspect(assert_no_crash).unwrap()
 }
 
 fn text(bytes: &[u8]) -> String {

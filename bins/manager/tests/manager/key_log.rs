@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use telegraph_proto::account::DeviceId;
 use telegraph_proto::key_log::{self, Checkpoint, Head};
 use telegraph_proto::rest::Base64;
+use telegraph_service::testing::{STRANGERS, retry};
 use telegraph_test_support::until;
 
 use crate::harness::{LONG, STEP_TIMEOUT, TestEnvironment, TestManager, alone, shut_down};
@@ -79,7 +80,7 @@ fn rewrite_past(environment: &TestEnvironment, id: u64, user: &TestUser) {
 async fn a_manager_signs_no_snapshot_with_another_past_but_one_with_its_own() {
     let environment = TestEnvironment::new(3, LONG);
     let mut all = environment.start_all().await;
-    until("the log begins", async || all[0].manager.finish_upgrade().await.is_ok()).await;
+    retry(&STRANGERS, || all[0].manager.finish_upgrade()).await.unwrap();
     let [alice, bob] =
         ["alice", "bob"].map(|it| TestUser::new(it, all[0].manager.node().cluster_id()));
     alice.register(&all[0]).await;

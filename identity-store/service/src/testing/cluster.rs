@@ -9,8 +9,10 @@ use anyhow::{Context as _, Result, ensure};
 use futures_util::future::join_all;
 use raft_core::ReadLevel;
 use raft_core::membership::Role;
+use telegraph_test_support::retry;
 use tokio::task::JoinSet;
 
+use crate::certs::Authority;
 use crate::config::relays::Relays;
 use crate::server::Manager;
 use crate::testing::plan::Plan;
@@ -40,12 +42,8 @@ impl Cluster {
 
     #[doc(hidden)]
     pub async fn sign_roster(&self) -> Result<()> {
-        let (first, deadline) =
-            (self.running().next().context("no manager runs")?, Instant::now() + TIMEOUT);
-        while let Err(error) = Box::pin(first.renew_roster(&self.plan.authority)).await {
-            ensure!(Instant::now() < deadline, "the managers take no roster: {error}");
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        renew_roster(self.running().next().context("no manager runs")?, &self.plan.authority)
+            .await?;
         for manager in self.running() {
             manager.node().wait_for_read(ReadLevel::Linearizable, TIMEOUT).await?;
         }
@@ -126,3 +124,12 @@ impl Cluster {
         Ok(())
     }
 }
+
+/// Signs a roster as soon as a manager knows the versions and keys of the others.
+pub async fn renew_roster(manager: &Manager, authority: &Authority) -> Result<()> {
+    retry(&STRANGERS, || manager.renew_roster(authority)).await.map(drop)
+}
+
+/// Parts of the errors of managers that have not yet learnt each other's versions and keys.
+pub const STRANGERS: [&str; 3] =
+    ["not known to run this version", "are unknown: start them first", "are being updated"];

@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::time::Duration;
 
-use telegraph_test_support::{Process, free_address, run, text, wait_until};
+use telegraph_test_support::{
+    BUSY_ROUND_TRIP, Process, free_address, retry_command, run, shown, text, wait_until,
+};
 
 use crate::certs::Files;
 use crate::config::relays::create_key_if_missing;
@@ -76,7 +78,11 @@ impl System {
         system.managers.iter_mut().for_each(Process::start);
         for name in names {
             // Registration is idempotent, so it is retried until there is a leader.
-            wait_until(&format!("{name} is registered"), RECOVERY, || system.register(name));
+            system.write_password(name);
+            let register = || system.command(name, &["register", name]);
+            let registered = retry_command(&["no server is available"], register);
+            assert!(registered.status.success(), "{name}: {}", shown(&registered));
+
             let mut arguments = system.person_arguments(name);
             arguments.extend(["run", "--listen", "127.0.0.1:0"].map(String::from));
             let log = system.log(name);
@@ -169,7 +175,8 @@ impl System {
         // Low enough that some kills happen during a snapshot, and that there are snapshots to
         // search.
         let usual = usual.into_iter().chain(["--snapshot-after=25"]);
-        usual.map(String::from).chain(self.settings(number)).collect()
+        let timing = format!("--max-round-trip={BUSY_ROUND_TRIP}");
+        usual.map(String::from).chain([timing]).chain(self.settings(number)).collect()
     }
 
     pub fn person_arguments(&self, name: &str) -> Vec<String> {

@@ -8,7 +8,9 @@ use std::process::Command;
 use futures_util::future::join_all;
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::{Value, json};
-use telegraph_test_support::{PATIENCE, Process, this_test_program, until, until_some};
+use telegraph_test_support::{
+    BUSY_ROUND_TRIP, PATIENCE, Process, this_test_program, until, until_some,
+};
 use tempfile::TempDir;
 
 pub(crate) const STORES: [&str; 2] = ["memory", "tables"];
@@ -139,7 +141,7 @@ impl Site {
     }
 
     pub(crate) fn serve(&self, scheme: &str, nth: usize, flags: &str) -> Node {
-        let command = self.command(&format!("serve {flags}"));
+        let command = self.command(&format!("serve --max-round-trip {BUSY_ROUND_TRIP} {flags}"));
         let log = self.path(&format!("{nth}.log"));
         fs::write(&log, "").unwrap();
         let mut process = Process::of(command, log);

@@ -8,6 +8,7 @@ use raft_core::{Context, Position, StateMachine, leader};
 use raft_core_redb::testing::RedbCluster;
 use raft_core_redb::{MachineError, RedbMachine, Store, Stored, Table, Timers};
 use serde::{Deserialize, Serialize};
+use telegraph_test_support::retry;
 
 use super::member::{TIMEOUT, fresh_key};
 
@@ -156,7 +157,8 @@ macro_rules! typed_api {
                 cluster.member(id).while_leading(move |lead| {
                     let report = report.clone();
                     async move {
-                        while lead.propose(&hold(4), TIMEOUT).await.is_err() {}
+                        let command = hold(4);
+                        retry(&[], || lead.propose(&command, TIMEOUT)).await.unwrap();
                         let Ok(count) = lead.read(TIMEOUT, $count).await else { return };
                         let _ = report.send((lead.token(), count.value)).await;
                     }

@@ -7,7 +7,7 @@ use clap::Parser as _;
 use raft_core::testing::Cluster;
 use raft_core::{Position, ReadLevel};
 use raft_core_redb::{RedbQueries as _, Store};
-use telegraph_test_support::{Process, free_address, until};
+use telegraph_test_support::{Process, free_address, retry, until};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -97,7 +97,7 @@ async fn no_job_is_lost_or_completed_twice_while_leaders_and_workers_are_killed(
         for name in (0..JOBS_PER_ROUND).map(|number| format!("job-{round}-{number}")) {
             names.insert(name.clone());
             let submit = Command::Submit { name };
-            until("a job", async || queue.0.propose(&submit, TIMEOUT).await.is_ok()).await;
+            retry(&[], || queue.0.propose(&submit, TIMEOUT)).await.unwrap();
         }
         // One worker never finishes, one outlasts its leases, and two are sound.
         let mut workers = Vec::new();

@@ -9,6 +9,7 @@ use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records
 use raft_core::{Context, NodeBuilder};
 use raft_core_redb::{MachineError, RedbMachine, RedbNode, Store, Table};
 use serde::{Deserialize, Serialize};
+use telegraph_test_support::retry;
 
 use super::member::{TIMEOUT, Trio, alone, assert_names, fresh_key, start};
 use super::ordinary_types::Price;
@@ -69,9 +70,7 @@ async fn all_members_switch_at_one_position_and_replay_to_the_same_state() {
     nodes[2] = current(2).await;
     assert_eq!(add("10:00:00").await, 1);
     for _ in 0..2 {
-        while let Err(error) = first.node().enable_strict_mode(TIMEOUT).await {
-            assert!(matches!(error, StrictModeError::Propose(_)), "{error}");
-        }
+        retry(&[], || first.node().enable_strict_mode(TIMEOUT)).await.unwrap();
     }
     assert_eq!(add("10:30:00").await, 3);
 

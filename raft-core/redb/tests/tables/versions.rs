@@ -12,7 +12,7 @@ use raft_core::state_machine::OnDiskStateMachine as _;
 use raft_core::{Context, Node};
 use raft_core_redb::{MachineError, RedbMachine, RedbNode, Store, Stored, Table};
 use serde::{Deserialize, Serialize};
-use telegraph_test_support::until;
+use telegraph_test_support::{retry, until};
 
 use super::bank::{Bank, Payment, payment};
 use super::member::{TIMEOUT, UNUSED, assert_names, refusal, start};
@@ -109,7 +109,8 @@ async fn version_2_converts_the_tables_and_can_be_rolled_back_until_it_writes() 
     for number in 11..=13 {
         let new = start::<Second>(path).await;
         assert_holds(&new, number - 1, number - 11).await;
-        until("version 2", async || new.propose(&noted(number), TIMEOUT).await.is_ok()).await;
+        let command = noted(number);
+        retry(&["version 2 yet"], || new.propose(&command, TIMEOUT)).await.unwrap();
         if number == 12 {
             new.node().take_snapshot().await.unwrap();
         }
@@ -171,7 +172,8 @@ async fn members_are_upgraded_one_by_one_and_the_first_converts_a_snapshot_of_th
     let two = new(2).await;
     three.shutdown().await.unwrap();
     let three = new(3).await;
-    until("version 2", async || one.propose_once("13", &noted(13), TIMEOUT).await.is_ok()).await;
+    let command = noted(13);
+    retry(&["version 2 yet"], || one.propose_once("13", &command, TIMEOUT)).await.unwrap();
     for node in [&one, &two, &three] {
         assert_holds(node, 13, 1).await;
     }

@@ -3,7 +3,6 @@
 
 #![allow(deprecated, reason = "these items are the subject")]
 
-mod counter;
 mod names;
 mod node;
 mod timing;

@@ -25,7 +25,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use telegraph_service::testing::{
-    PATIENCE, Process, System, eventually, free_address, shown, text, wait_until,
+    PATIENCE, Process, STRANGERS, System, eventually, free_address, retry_command, shown, text,
+    wait_until,
 };
 
 use crate::site::programs::{Programs, printed};
@@ -61,6 +62,9 @@ impl Site {
     pub(crate) fn manager(&self, number: usize, of: Programs, settings: &[[&str; 2]]) -> Process {
         let mut dropped: Vec<&str> = settings.iter().map(|[flag, _]| *flag).collect();
         dropped.extend(of.is_first_release().then_some("--attempts-per-network"));
+        if !of.has_key_log() {
+            dropped.push("--max-round-trip");
+        }
         let mut arguments = self.system.manager_arguments(number);
         arguments.retain(|it| it.split_once('=').is_none_or(|(flag, _)| !dropped.contains(&flag)));
         arguments.extend(settings.iter().map(|setting| setting.join("=")));
@@ -116,7 +120,8 @@ impl Site {
             words.splice(..0, self.arguments(name));
             "telegraph"
         };
-        // A busy machine can cause an election at any time.
+        // A busy machine can cause an election at any time. Not every step can be made twice, so
+        // an unknown outcome is final.
         let output = eventually(&format!("a leader answers: {step}"), || {
             let output = self.programs_of(name).run(program, &words);
             let is_leaderless = shown(&output).contains("no leader just now; nothing was done");
@@ -136,9 +141,8 @@ impl Site {
     pub(crate) fn finish_upgrade(&self) {
         let data = self.system.data(1);
         let finish = ["upgrade", "finish", "--data-dir", text(&data)];
-        wait_until("the upgrade is finished", PATIENCE, || {
-            Programs::New.run("telegraph-manager", &finish).status.success()
-        });
+        let done = retry_command(&STRANGERS, || Programs::New.run("telegraph-manager", &finish));
+        assert!(done.status.success(), "{}", shown(&done));
     }
 
     /// Calls a route of one manager, by POST if there is a body. Returns status and content.

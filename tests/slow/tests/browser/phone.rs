@@ -45,7 +45,7 @@ fn a_phone_alone_gets_from_a_link_to_an_answered_message() {
     phone.see("#push-offer", "ring").see("#list", "bob").check("phone-offer").press("No, thanks");
     phone.gone("#push-offer").click("#list [data-whom=bob]", "");
     write(&phone, "Please bring:\nbread").see(".message:has(.delivered)", "bread");
-    assert!(comes_true(|| site.system.command("bob", &["accept", "alice"]).status.success()));
+    site.ok("bob", &["accept", "alice"]);
     assert_eq!(site.history("bob", "alice", "text"), ["Please bring:\nbread"]);
     site.ok("bob", &["send", "alice", "And a pineapple?", "--wait=read"]);
     phone.see(".message", "pineapple").check("phone-answered");

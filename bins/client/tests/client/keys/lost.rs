@@ -9,7 +9,7 @@ use telegraph_proto::admin::InviteRequest;
 use telegraph_sdk::Client;
 use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_service::exposure::Exposure;
-use telegraph_service::testing::Plan;
+use telegraph_service::testing::{Plan, renew_roster};
 use telegraph_service::{Manager, admin};
 
 use crate::harness::{PASSWORD, Site, TIMEOUT, name, password};
@@ -25,8 +25,7 @@ async fn one_published_manager_of_three_confirms_keys_and_shuts_the_laptop_out()
         config.lease = Duration::from_secs(3);
         managers.push(Manager::bind_with(config.clone(), exposure.clone()).await.unwrap());
     }
-    until("a roster", async || Box::pin(managers[1].renew_roster(&plan.authority)).await.is_ok())
-        .await;
+    renew_roster(&managers[1], &plan.authority).await.unwrap();
     let mut operator = admin::connect(&plan.data_dir(2)).await.unwrap();
     let request = InviteRequest { lifetime_ms: 3_600_000, reason: String::new() };
     let link: ClusterLink = operator.invite(request).await.unwrap().get_ref().link.parse().unwrap();
@@ -106,8 +105,7 @@ async fn the_printed_command_names_all_managers_but_no_more_than_there_are_voter
     for config in &plan.configs {
         managers.push(Manager::bind_with(config.clone(), Exposure::default()).await.unwrap());
     }
-    until("a roster", async || Box::pin(managers[0].renew_roster(&plan.authority)).await.is_ok())
-        .await;
+    renew_roster(&managers[0], &plan.authority).await.unwrap();
     let printed = |who: &str, given: &str| {
         let mut user = person(&site, who);
         (user.manager, user.ca) = (given.into(), site.file("three.pem", plan.authority.ca_pem()));

@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use serde_json::Value;
-use telegraph_service::testing::{Child, Ports, Process, eventually};
+use telegraph_service::testing::{BUSY_ROUND_TRIP, Child, Ports, Process, eventually};
 use telegraph_test_support::{PATIENCE, wait_until};
 use tempfile::TempDir;
 
@@ -51,6 +51,7 @@ impl Fleet {
     pub(crate) fn serve(&mut self, name: &str, host: u8, settings: &[&str]) {
         let files = self.files_of(name, host);
         let mut arguments = [&["serve", "--discovery-listen", "off"], settings].concat();
+        arguments.extend(["--max-round-trip", BUSY_ROUND_TRIP]);
         arguments.extend(files.iter().map(String::as_str));
         let program = env!("CARGO_BIN_EXE_telegraph-manager");
         let mut process = Process::unattended(program, arguments, self.log(name));

@@ -1,23 +1,30 @@
 //! Rosters as an operator makes them, and drafts that the authority refuses.
 
 use std::fs;
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 
 use ed25519_dalek::SigningKey;
 use serde_json::{Value, json};
 use telegraph_proto::roster::Roster;
-use telegraph_service::testing::eventually;
+use telegraph_service::testing::{STRANGERS, eventually, retry_command};
 use telegraph_test_support::{PATIENCE, wait_until};
 
 use super::fleet::{Fleet, address};
 use super::{Development, output, program, text};
 
 /// Runs a command in the fleet's directory. Returns its output, or its error.
-fn run(fleet: &Fleet, command: &str, input: &[u8]) -> Result<String, String> {
+fn attempt(fleet: &Fleet, command: &str, input: &[u8]) -> Output {
     fs::write(fleet.path("input"), input).unwrap();
     let input = Stdio::from(fs::File::open(fleet.path("input")).unwrap());
     let mut command = program(&Vec::from_iter(command.split_whitespace()));
-    let ended = command.current_dir(fleet.path("")).stdin(input).output().unwrap();
+    command.current_dir(fleet.path("")).stdin(input).output().unwrap()
+}
+
+fn run(fleet: &Fleet, command: &str, input: &[u8]) -> Result<String, String> {
+    result_of(&attempt(fleet, command, input))
+}
+
+fn result_of(ended: &Output) -> Result<String, String> {
     assert!(matches!(ended.status.code(), Some(0 | 1)), "{ended:?}");
     if ended.status.success() { Ok(text(&ended.stdout)) } else { Err(text(&ended.stderr)) }
 }
@@ -93,7 +100,10 @@ fn an_authority_only_for_rosters_signs_through_pipes() {
     });
     let ask =
         |command, input: &str| run(&fleet, &format!("{command} --data-dir data"), input.as_bytes());
-    let succeed = |command, input: &str| eventually(command, || ask(command, input).ok());
+    let succeed = |command: &str, input: &str| {
+        let line = format!("{command} --data-dir data");
+        result_of(&retry_command(&STRANGERS, || attempt(&fleet, &line, input.as_bytes()))).unwrap()
+    };
     assert_refused(ask("roster show", ""), "there is no roster");
     assert_eq!(succeed("upgrade finish", ""), succeed("upgrade finish", ""));
 

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use telegraph_service::testing::{Process, eventually, free_address, text};
+use telegraph_service::testing::{Process, eventually, free_address, retry_command, shown, text};
 
 use crate::site::programs::{Programs, printed};
 use crate::site::request;
@@ -170,7 +170,7 @@ impl Members {
             self.processes.iter_mut().for_each(Process::assert_running);
             match self.kind {
                 Kind::Typed => instruct(&mut self.processes[index], question),
-                Kind::Tables => ask_queue(self.programs[index], &self.raft[index], question),
+                Kind::Tables => Some(ask_queue(self.programs[index], &self.raft[index], question)),
                 _ => call(&self.http[index], question),
             }
         })
@@ -199,10 +199,12 @@ fn instruct(process: &mut Process, instruction: &str) -> Option<Value> {
     (!has_failed).then(|| json!(answer))
 }
 
-fn ask_queue(programs: Programs, address: &str, command: &str) -> Option<Value> {
+fn ask_queue(programs: Programs, address: &str, command: &str) -> Value {
     let words = Vec::from_iter(["--members", address].into_iter().chain(command.split(' ')));
-    let output = programs.run("examples/job_queue", &words);
-    output.status.success().then(|| json!(String::from_utf8_lossy(&output.stdout).trim()))
+    let starting = ["no member could be reached", "no member answered"];
+    let output = retry_command(&starting, || programs.run("examples/job_queue", &words));
+    assert!(output.status.success(), "{command}: {}", shown(&output));
+    json!(String::from_utf8_lossy(&output.stdout).trim())
 }
 
 /// Sends a request. A change that was made before gets its first reply, from the stored session.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use telegraph_service::testing::{Process, free_address, wait_until};
+use telegraph_service::testing::{BUSY_ROUND_TRIP, Process, free_address, wait_until};
 
 use crate::surface::http::{Http, add_metrics};
 use crate::surface::scenario::{PATIENCE, Scenario};
@@ -61,6 +61,7 @@ impl Managers {
                 cert = '~/manager.pem'
                 key = '~/manager.key'
                 bcrypt-cost = 4
+                max-round-trip = '{BUSY_ROUND_TRIP}'
                 log-format = 'json'
                 log = 'info,{VERBOSE}=debug'\n",
                 raft[index], rest[index],

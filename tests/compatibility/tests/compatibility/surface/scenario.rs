@@ -6,10 +6,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::Value;
-use telegraph_service::testing::{Process, built, eventually, shown, text, wait_until};
+use telegraph_service::testing::{
+    Process, assert_no_crash, built, eventually, retry_command, shown, text,
+};
 use tempfile::TempDir;
 
 use crate::surface::facts::{Facts, assert_edits};
@@ -19,6 +21,11 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(180);
 
 /// Exit code of all programs for wrong usage, which no further attempt changes.
 const USAGE: i32 = 2;
+
+/// The exit codes for a manager that is not ready or does not answer, and the refusals of a leader
+/// that has not heard from the others yet.
+const NOT_READY: [&str; 4] =
+    ["exit status: 3\n", "exit status: 69\n", "would have no quorum", "has answered recently"];
 
 pub(super) struct Scenario {
     pub(super) facts: Facts,
@@ -49,7 +56,7 @@ impl Scenario {
         let (program, arguments) = self.split(line);
         let output =
             Command::new(program).args(arguments).env_clear().current_dir(&self.root).output();
-        output.unwrap_or_else(|error| panic!("{line}: {error}"))
+        output.inspect(assert_no_crash).unwrap_or_else(|error| panic!("{line}: {error}"))
     }
 
     /// Starts a command line, with its output in the files `NAME.out` and `NAME.log`.
@@ -71,17 +78,12 @@ impl Scenario {
         })
     }
 
-    /// Repeats a command line until it succeeds, since an election may come between. Wrong usage is
-    /// left to the comparison of facts.
+    /// Runs a command line that must succeed, once the managers are ready. Wrong usage is left to
+    /// the comparison of facts.
     pub(super) fn insist(&self, line: &str) -> Output {
-        let (start, mut last) = (Instant::now(), None);
-        wait_until(line, 10 * PATIENCE, || {
-            let output = last.insert(self.run(line));
-            let is_final = matches!(output.status.code(), Some(0 | USAGE));
-            assert!(is_final || start.elapsed() < PATIENCE, "{line}: {}", shown(output));
-            is_final
-        });
-        last.unwrap()
+        let output = retry_command(&NOT_READY, || self.run(line));
+        assert!(matches!(output.status.code(), Some(0 | USAGE)), "{line}: {}", shown(&output));
+        output
     }
 
     /// Notes a step that is meant to succeed.

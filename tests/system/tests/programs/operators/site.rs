@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::Value;
+use telegraph_service::testing::{BUSY_ROUND_TRIP, assert_no_crash};
 use telegraph_test_support::{
     PATIENCE, Process, built, clean_command, comes_true, free_port, shown,
 };
@@ -61,6 +62,7 @@ impl Site {
         let mut command = clean_command(program);
         command.args(line.split_whitespace()).current_dir(&self.directory);
         command.env(self.variable("DATA_DIR"), "n0").env(self.variable("STOP_WAIT"), "0s");
+        command.env(self.variable("MAX_ROUND_TRIP"), BUSY_ROUND_TRIP);
         command.env("SEATS_NO_AUTH", "true").envs([
             ("TELEGRAPH_CA", "certs/ca.pem"),
             ("TELEGRAPH_CERT", "certs/manager.pem"),
@@ -102,6 +104,7 @@ impl Site {
 
     fn attempt(&self, line: &str, code: i32, words: &str) -> Result<String, String> {
         let output = self.command(line).output().unwrap();
+        assert_no_crash(&output);
         let said = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
         match output.status.code() == Some(code) && said.contains(words) {
             true => Ok(said),

@@ -6,6 +6,8 @@
 
 use std::time::{Duration, Instant};
 
+use telegraph_test_support::assert_no_crash;
+
 use super::callers::View;
 use super::operator::Attempt::{Killed, Whole};
 use super::program::SPARE;
@@ -160,7 +162,11 @@ fn dismiss_spare(service: &mut Service) {
     let spare = service.until("the standby answers", |it| it.view(SPARE)).member.id;
     service.wipe(SPARE);
     let remove = format!("member remove {spare}");
-    service.until(&remove, |it| it.program.run(1, "", &remove).status.success().then_some(()));
+    service.until(&remove, |service| {
+        let output = service.program.run(1, "", &remove);
+        assert_no_crash(&output);
+        output.status.success().then_some(())
+    });
 }
 
 /// All clocks jump by two hours, which is less than an idempotency key lasts, and later back.

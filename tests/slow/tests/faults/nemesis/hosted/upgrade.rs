@@ -1,4 +1,4 @@
-//! A rolling upgrade from release 0.1.1, a rollback, and a second upgrade that is finished. The
+//! A rolling upgrade from a release, a rollback, and a second upgrade that is finished. The
 //! callers go on throughout.
 
 use std::fs;
@@ -45,7 +45,10 @@ fn roll(service: &mut Service, build: Build) {
         if turn == 0 {
             with_retry(service, |service| catch_up_by_snapshot(service, host));
         }
-        if matches!(build, Build::Present) && turn + 1 < NODES.len() {
+        if matches!(build, Build::Present)
+            && turn + 1 < NODES.len()
+            && Build::Release.has_old_rules()
+        {
             assert!(!finishes(service, host), "the upgrade was finished beside the release");
         }
     }

@@ -1,4 +1,8 @@
-//! The example `counter` of 25291cc, unchanged.
+//! The example `counter` of 25291cc, unchanged. It has short timeouts and no retry, so it is a
+//! test program of its own, beside which no other test runs.
+
+#![allow(deprecated, reason = "the example uses the names of its release")]
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
 
 use std::sync::Mutex;
 
@@ -23,7 +27,7 @@ macro_rules! println {
 }
 
 #[allow(non_local_definitions, reason = "see the macro")]
-#[path = "../../../releases/25291cc/counter.rs"]
+#[path = "../releases/25291cc/counter.rs"]
 mod example;
 
 #[test]
