@@ -2,8 +2,8 @@
 # The commands of the stages that `.ci/run` lists. As root on Debian, each installs what it needs.
 
 tools=$PWD/target/tmp
-# The runner sets it.
-declare scratch
+# The runner sets them.
+declare scratch list_option
 
 # Cargo passes /dev/null to rustc as a program to read. If it is missing, the first redirection of
 # root creates an ordinary file, which then fills with the error messages of compiler probes.
@@ -78,6 +78,42 @@ stage_build_once() {
     echo "'--edges no-dev', and add the features that differ to tests/features/Cargo.toml."
     return 1
   }
+}
+
+# The build of the tests has all assertions and overflow checks. `simulation` runs many more seeds.
+stage_short_simulation() {
+  need_compiler
+  cargo build --locked --bin raft-core-sim
+  seq 10 | xargs --verbose -n 1 -P "$(nproc)" "${CARGO_TARGET_DIR:-target}/debug/raft-core-sim" --replay >/dev/null
+}
+
+stage_shipped_build() {
+  need_compiler
+  # Clippy turns some optimisations off.
+  env -u RUSTC_WORKSPACE_WRAPPER deploy/compile.sh
+}
+
+# Sets `programs` to the directory of the manager, client and relay that a drill is to run. Cargo
+# compiles the shipped ones only once, and a resumed run cannot meet stale ones.
+need_programs() {
+  need_compiler
+  if [[ -n $list_option ]]; then
+    programs=$(stage_shipped_build)
+    programs=$(realpath "$programs")
+    export SHIPPED_PROGRAMS=$programs
+  else
+    cargo build --locked --bins
+    programs=${CARGO_TARGET_DIR:-target}/debug
+  fi
+  echo "the programs are those in $programs"
+}
+
+# The README's command, for one case.
+stage_benchmark() {
+  need_compiler
+  env -u RUSTC_WORKSPACE_WRAPPER cargo bench --locked -p raft-core-benches --bench replication-only -- \
+    --exact 'commands on three members/from each of 64 users at once' | tee "$scratch/benchmark"
+  grep -q 'thrpt:' "$scratch/benchmark" || { echo "the filter matches no case"; return 1; }
 }
 
 stage_workflow() {
@@ -175,6 +211,7 @@ stage_nat() {
   need_namespaces
   need ip iproute2
   need nft nftables
+  need_programs
   cargo build --locked --bins --test faults
   cargo test --locked --test faults -- --ignored reach::matrix:: reach::faults::
 }
@@ -184,6 +221,7 @@ stage_power_losses() {
   need_compiler
   [[ -w /dev/fuse ]] || missing "access to /dev/fuse"
   ((EUID == 0)) || need fusermount3 fuse3
+  need_programs
   POWER_LOSS_SEED=1 timeout --kill-after 60 1200 tests/slow/power_loss.sh
 }
 
@@ -210,6 +248,7 @@ stage_browser() {
   need ip iproute2
   need chromedriver chromium chromium-driver fonts-dejavu-core fonts-noto-color-emoji
   python3 -m pip --version >/dev/null || install_packages python3-pip || missing "pip, for axe-core"
+  need_programs
   tests/slow/faces.sh
 }
 
@@ -221,8 +260,8 @@ stage_web_compose() {
   need caddy caddy
   need curl curl
   need jq jq
-  cargo build --locked --bins
-  timeout --kill-after 60 600 deploy/telegraph-web/test.sh "${CARGO_TARGET_DIR:-target}/debug"
+  need_programs
+  timeout --kill-after 60 600 deploy/telegraph-web/test.sh "$programs"
 }
 
 need_nemesis() {
@@ -236,6 +275,7 @@ need_nemesis() {
 # Five managers and two clients under each fault of processes, clocks, disks and network, once.
 stage_real_faults() {
   need_nemesis
+  need_programs
   NEMESIS_SEED=1 timeout --kill-after 60 1500 tests/slow/nemesis.sh
 }
 
@@ -252,9 +292,8 @@ stage_containers() {
   ((EUID == 0)) || missing "root, to change Docker's volumes"
   docker info >/dev/null 2>&1 || missing "a Docker engine"
   docker compose version >/dev/null 2>&1 || need docker-compose docker-compose
-  # Builds the programs as the tests do.
-  cargo test --locked --no-run --test client --test manager --test relay
-  timeout --kill-after 60 2400 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
+  need_programs
+  timeout --kill-after 60 2400 deploy/test-swarm.sh --programs "$programs"
 }
 
 # One journey of people on each layout that docs/operating/deploy.md describes.
@@ -273,19 +312,37 @@ stage_journey() {
       xargs debootstrap --variant=minbase --include=systemd,dbus,iproute2 bookworm "$tools/debian.new" >/dev/null
     mv "$tools/debian.new" "$tools/debian"
   fi
-  cargo test --locked --no-run --test client --test manager --test relay
-  TELEGRAPH_DEBIAN=$tools/debian timeout --kill-after 60 1500 deploy/test-journey.sh "${CARGO_TARGET_DIR:-target}/debug"
+  need_programs
+  TELEGRAPH_DEBIAN=$tools/debian timeout --kill-after 60 1500 deploy/test-journey.sh "$programs"
 }
 
-# The releases beside the present code.
-stage_releases() {
-  need_compiler
+# `cargo test` opens only the data of the oldest and the newest release.
+stage_stored_data() {
+  need_programs
+  cargo build --locked --bins --examples
+  ALL_RELEASES=1 cargo test --locked --test compatibility stored::
+}
+
+need_releases() {
   [[ $(git rev-parse --is-shallow-repository) == false ]] || missing "the history: git fetch --unshallow"
   need faketime faketime
-  tests/compatibility/mixed.sh
   need_nemesis
-  tests/slow/hosted.sh --find-bugs
+  need_programs
+}
+
+# Rolling upgrades from the newest release, and rollbacks to it.
+stage_previous_release() {
+  need_releases
+  RELEASE=$(tail -n 1 tests/compatibility/releases/order.txt) tests/compatibility/mixed.sh
   tests/slow/hosted.sh --upgrade
+}
+
+# All releases beside the present code.
+stage_releases() {
+  need_releases
+  tests/compatibility/mixed.sh
+  tests/slow/hosted.sh --find-bugs
+  RELEASE=c4f96467 tests/slow/hosted.sh --upgrade
 }
 
 # Managers as processes on a network that is cut and renumbered.
@@ -293,6 +350,7 @@ stage_drills() {
   need_compiler
   need_namespaces
   need ip iproute2
+  need_programs
   cargo build --locked --bins --test drills
   cargo test --locked --test drills -- --ignored
 }
@@ -303,8 +361,8 @@ stage_swarm_hosts() {
   need_namespaces
   command -v dockerd >/dev/null || missing "a Docker engine"
   need ip iproute2
-  cargo build --locked --bins
-  timeout --kill-after 60 3600 deploy/test-hosts.sh "${CARGO_TARGET_DIR:-target}/debug"
+  need_programs
+  timeout --kill-after 60 3600 deploy/test-hosts.sh "$programs"
 }
 
 stage_live_alerts() {
@@ -314,8 +372,8 @@ stage_live_alerts() {
   need curl curl
   need jq jq
   unpack prometheus
-  cargo build --locked --bin telegraph-manager
-  deploy/monitoring/test-live.sh "${CARGO_TARGET_DIR:-target}/debug" "$tools/prometheus/usr/bin/prometheus"
+  need_programs
+  deploy/monitoring/test-live.sh "$programs" "$tools/prometheus/usr/bin/prometheus"
 }
 
 need_object_store() {

@@ -23,6 +23,5 @@ jobs:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
-      # Every due stage runs, whatever it costs. Stages install packages, and create network
-      # namespaces and loop devices.
-      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ github.event_name == 'schedule' && '--full' || '--due' }}
+      # Stages install packages, and create network namespaces and loop devices.
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ github.event_name == 'schedule' && '--full' || '' }}

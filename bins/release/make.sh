@@ -104,7 +104,7 @@ mkdir -p "$(dirname "$out")"
 # Unoptimised programs are large, and only tested.
 compression=(--fast)
 if [[ -z $built ]]; then
-  git diff --quiet HEAD -- . ':!.ci/passed' || fail "the programs would differ from the packages: commit your changes"
+  git diff --quiet HEAD || fail "the programs would differ from the packages: commit your changes"
   getconf GNU_LIBC_VERSION | awk -F '[ .]' '{ exit $3 > 36 }' ||
     fail "programs that are linked here would not run on Debian 12: build with glibc 2.36 or older"
   built=$(env -u RUSTC_WORKSPACE_WRAPPER deploy/compile.sh) compression=()

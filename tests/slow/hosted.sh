@@ -3,7 +3,7 @@
 #
 #   hosted.sh [FIRST [COUNT]]   runs COUNT seeds (1) from FIRST (1) on, NEMESIS_JOBS (3) at a time
 #   hosted.sh --find-bugs       must find the split and the short backup of release 0.1.1
-#   hosted.sh --upgrade         upgrades from 0.1.1 and rolls back under load, in memory and on tables
+#   hosted.sh --upgrade         upgrades from the newest release, or RELEASE, and rolls back under load
 #   hosted.sh --kills SEED N    kills nodes N times, while their tables are flushed all the time
 #   hosted.sh --power-losses SEED N    does the same with power losses, and needs /dev/fuse
 #
@@ -55,7 +55,8 @@ if [[ ${1:-} == --find-bugs ]]; then
   finds restore-beside-cluster 'two clusters acknowledge writes'
   finds backups 'lacks acknowledged writes'
 elif [[ ${1:-} == --upgrade ]]; then
-  NEMESIS_RELEASE=$(tests/compatibility/build-release.sh c4f96467)/programs/examples/numbers
+  : "${RELEASE:=$(tail -n 1 tests/compatibility/releases/order.txt)}"
+  NEMESIS_RELEASE=$(tests/compatibility/build-release.sh "$RELEASE")/programs/examples/numbers
   export NEMESIS_RELEASE NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers}
   export NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
   for state in memory tables; do

@@ -27,8 +27,7 @@ pub fn version(_: TokenStream) -> TokenStream {
 
 fn commit(root: &Path) -> Option<String> {
     let head = git(root, &["rev-parse", "HEAD"])?;
-    // The gate rewrites that file while it tests a release.
-    let changes = git(root, &["status", "--porcelain", "-uno", "--", ".", ":!.ci/passed"])?;
+    let changes = git(root, &["status", "--porcelain", "-uno"])?;
     Some(format!("{head:.7}{}", if changes.is_empty() { "" } else { ".dirty" }))
 }
 

@@ -31,7 +31,7 @@ pub(crate) fn check(source: &Source, gate: &str) -> Vec<Violation> {
 
 #[test]
 fn an_early_return_and_an_unknown_stage_are_found() {
-    let found = |text: &str| check(&Source::new("a.rs", text), "always  tool-tests\n").len();
+    let found = |text: &str| check(&Source::new("a.rs", text), "basic   tool-tests\n").len();
     let skipping = "fn a() {\n    let Some(it) = tool() else { return };\n}\n";
     assert_eq!(found(&format!("#[test]\n{skipping}")), 1);
     assert_eq!(found(&format!("#[test]\nfn b() {{\n}}\n{skipping}")), 0);
