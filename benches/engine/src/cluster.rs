@@ -194,8 +194,11 @@ fn credentials() -> Result<Tls, rcgen::Error> {
     const NAME: &str = "member";
     let mut parameters = CertificateParams::default();
     parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let authority = CertifiedIssuer::self_signed(parameters, KeyPair::generate()?)?;
-    let key = KeyPair::generate()?;
+    let authority = CertifiedIssuer::self_signed(
+        parameters,
+        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
+    )?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let certificate = CertificateParams::new([NAME.to_owned()])?.signed_by(&key, &authority)?;
     Ok(Tls {
         ca_pem: authority.pem().into_bytes(),

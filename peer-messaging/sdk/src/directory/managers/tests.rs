@@ -21,7 +21,7 @@ pub(crate) struct Authority {
 }
 
 pub(crate) fn authority() -> Authority {
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let certificate = params.self_signed(&key).unwrap();
@@ -31,7 +31,7 @@ pub(crate) fn authority() -> Authority {
 
 impl Authority {
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let mut params = CertificateParams::new(vec![SERVER_NAME.to_owned()]).unwrap();
         params.not_before = rcgen::date_time_ymd(self.first_year, 1, 1);
         let leaf = params.signed_by(&key, &self.issuer).unwrap();
