@@ -84,7 +84,9 @@ stage_build_once() {
 stage_short_simulation() {
   need_compiler
   cargo build --locked --bin raft-core-sim
-  seq 10 | xargs --verbose -n 1 -P "$(nproc)" "${CARGO_TARGET_DIR:-target}/debug/raft-core-sim" --replay >/dev/null
+  # A run that uses the machine's disk is not simulated, and fails.
+  seq 10 | TMPDIR=/nonexistent SIM_SCRATCH=$scratch xargs --verbose -n 1 -P "$(nproc)" \
+    timeout 600 "${CARGO_TARGET_DIR:-target}/debug/raft-core-sim" --replay >/dev/null
 }
 
 stage_shipped_build() {
@@ -326,6 +328,7 @@ stage_stored_data() {
 need_releases() {
   [[ $(git rev-parse --is-shallow-repository) == false ]] || missing "the history: git fetch --unshallow"
   need faketime faketime
+  need curl curl
   need_nemesis
   need_programs
 }

@@ -11,9 +11,12 @@ up() {
   [[ -e $TELEGRAPH_CERTS/ca.key.roster ]] || mend_roster 5
 }
 
+try_roster() { renew_roster --unattended 2>>"$created/renewals"; }
+
 # Renews the roster as up.sh does, and waits until all its managers confirm keys.
 mend_roster() {
-  wait_until "a roster" renew_roster --unattended
+  wait_until "a roster" try_roster
+  ! grep panicked "$created/renewals" || return
   wait_until "$1 managers to confirm" says "$1 of its $1 managers confirm" manager status
 }
 

@@ -37,6 +37,9 @@ pub(crate) struct Settings {
     /// kept in the log behind it.
     #[arg(long, default_value = "1000000")]
     pub(crate) snapshot_after: u64,
+    /// Longest round trip between members. A higher value also suits a busy machine.
+    #[arg(long, default_value = "150ms", value_parser = humantime::parse_duration)]
+    max_round_trip: Duration,
     /// Lets the members talk without TLS.
     #[arg(long, action = ArgAction::SetTrue, conflicts_with = "ca")]
     pub(crate) plaintext: bool,
@@ -67,6 +70,7 @@ impl Settings {
             .data_dir(self.data.join("raft"))
             .members(self.members.iter().cloned())
             .listen(self.listen()?)
+            .max_round_trip(self.max_round_trip)
             .configure(|config| {
                 config.snapshot_after_entries = self.snapshot_after;
                 config.snapshot_after_bytes = 1 << 30;

@@ -31,6 +31,9 @@ pub(crate) struct Arguments {
     /// Addresses of all members, separated by commas. The first is the preferred leader.
     #[arg(long, env = "QUEUE_MEMBERS", required = true, value_delimiter = ',')]
     members: Vec<SocketAddr>,
+    /// Longest round trip between members. A higher value also suits a busy machine.
+    #[arg(long, default_value = "150ms", value_parser = humantime::parse_duration)]
+    max_round_trip: Duration,
     #[command(subcommand)]
     role: Role,
 }
@@ -52,9 +55,11 @@ async fn main() -> Result<()> {
     run(Arguments::parse()).await
 }
 
-pub(crate) async fn run(Arguments { members, role }: Arguments) -> Result<()> {
+pub(crate) async fn run(Arguments { members, max_round_trip, role }: Arguments) -> Result<()> {
     match role {
-        Role::Member { id, directory, metrics } => serve(&members, id, directory, metrics).await?,
+        Role::Member { id, directory, metrics } => {
+            serve(&members, id, directory, metrics, max_round_trip).await?
+        }
         Role::Worker { lease_ms, work_ms } => {
             let queue = persist(|| connect(&members)).await;
             loop {
@@ -75,11 +80,18 @@ pub(crate) async fn run(Arguments { members, role }: Arguments) -> Result<()> {
     Ok(())
 }
 
-async fn serve(all: &[SocketAddr], id: u8, directory: PathBuf, metrics: SocketAddr) -> Result<()> {
+async fn serve(
+    all: &[SocketAddr],
+    id: u8,
+    directory: PathBuf,
+    metrics: SocketAddr,
+    round_trip: Duration,
+) -> Result<()> {
     let own = all.get(usize::from(id).wrapping_sub(1)).context("ID must be a place in the list")?;
     let members = (1..).zip(all).map(|(id, address)| Member::new(id, address.to_string()));
     let builder = Node::builder(id.into()).data_dir(directory).listen(*own).members(members);
-    let builder = builder.allow_plaintext().leader_priority(u8::from(id == 1));
+    let builder =
+        builder.allow_plaintext().max_round_trip(round_trip).leader_priority(u8::from(id == 1));
     let queue = Store::<Queue>::new().with_queries().start(builder).await?;
 
     let (handle, node) = (queue.clone(), queue.node().clone());

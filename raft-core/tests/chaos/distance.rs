@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::ledger::Ledgers;
 use super::partitions::propose;
 use crate::cluster::certificates::{Authority, NAME};
+use crate::cluster::harness::make_leader;
 
 /// Prepares three members with the defaults of [`Config`], changed by `adjust`.
 pub(super) fn prepared(adjust: impl Fn(&mut Config) + Send + Sync + 'static) -> Cluster {
@@ -84,11 +85,7 @@ async fn the_defaults_serve_at_150_ms_with_one_far_member_or_all() {
         // The far member must have led once, and followed once.
         let leader = cluster.leader().await;
         let next = if leader == 3 { 1 } else { 3 };
-        let mut transfers = 0..100;
-        while cluster.leader().await != next {
-            transfers.next().expect("the leadership is transferred");
-            let _ = cluster.node(cluster.leader().await).transfer_leadership(Some(next)).await;
-        }
+        make_leader(&cluster, next).await;
         keeps_its_leader(&cluster, round_trip).await;
         fails_over(&cluster, round_trip).await;
     }

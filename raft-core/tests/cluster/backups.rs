@@ -83,7 +83,7 @@ async fn a_damaged_snapshot_reaches_no_backup_and_is_written_again() {
     fs::write(&snapshot, bytes).unwrap();
     let error = node.begin_backup(TIMEOUT).await.unwrap_err().to_string();
     assert!(error.contains("writes a new one"), "{error}");
-    retry(&["writes a new one"], || node.begin_backup(TIMEOUT)).await.unwrap();
+    drop(retry(&["writes a new one"], || node.begin_backup(TIMEOUT)).await.unwrap());
     let file = cluster.scratch("saved");
     node.begin_backup(TIMEOUT).await.unwrap().save(&file).await.unwrap();
     verify_backup(&file).unwrap();

@@ -14,7 +14,7 @@ use raft_core::error::{BootstrapError, StartError};
 use raft_core::membership::{ClusterId, Member, MemberRecord, NodeId, Role, cluster_id};
 use raft_core::testing::{self, LogKind, Tcp};
 use raft_core::{Applied, Config, Event, Node};
-use telegraph_test_support::{until, until_some};
+use telegraph_test_support::{UNSETTLED, retry, until, until_some};
 use tokio::sync::broadcast;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -541,4 +541,20 @@ pub(crate) async fn voters_are(cluster: &Cluster, voters: &[NodeId]) {
         })
     })
     .await;
+}
+
+/// Transfers the leadership to a member, unless it leads.
+pub(crate) async fn make_leader(cluster: &testing::Cluster, id: NodeId) {
+    let attempt = || async {
+        let leader = cluster.leader().await;
+        if leader != id {
+            cluster
+                .node(leader)
+                .transfer_leadership(Some(id))
+                .await
+                .map_err(|it| it.to_string())?;
+        }
+        if cluster.leader().await == id { Ok(()) } else { Err(format!("{id} is not the leader")) }
+    };
+    retry(&UNSETTLED, attempt).await.unwrap();
 }

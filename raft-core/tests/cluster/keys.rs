@@ -9,7 +9,7 @@ use raft_core::{Applied, Node};
 use telegraph_test_support::until;
 use tokio::time::sleep;
 
-use super::harness::{Cluster, TIMEOUT, eager, purged};
+use super::harness::{Cluster, TIMEOUT, eager, make_leader, purged};
 use super::metrics::sample;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -60,12 +60,7 @@ async fn keys_survive_a_snapshot_an_election_and_a_restart() {
     assert!(cluster.kept(away).with(|held| held.restores) >= 1);
     cluster.halt(away).await;
     cluster.start(away).await;
-    let mut transfers = 0..100;
-    while cluster.leader().await != away {
-        transfers.next().expect("the leadership is transferred");
-        let _ = cluster.node(cluster.leader().await).transfer_leadership(Some(away)).await;
-        sleep(SECOND).await;
-    }
+    make_leader(&cluster, away).await;
     let again = join_all((0..200).map(|key| once(&node, key))).await;
     for (first, again) in first.into_iter().zip(again) {
         assert_eq!(again.unwrap(), replayed(&first.unwrap()));
@@ -105,12 +100,7 @@ async fn keys_that_are_kept_as_sessions_leave_room_for_sessions() {
         held.records.extend((1..131_072 - 4096 - 10).map(|key| (name(key << 8), record.clone())));
     });
     cluster.start(id).await;
-    let mut transfers = 0..100;
-    while cluster.leader().await != id {
-        transfers.next().expect("the leadership is transferred");
-        let _ = cluster.node(cluster.leader().await).transfer_leadership(Some(id)).await;
-        sleep(SECOND).await;
-    }
+    make_leader(&cluster, id).await;
     let node = cluster.node(id);
     let outcomes = join_all((1..=50).map(|key| once(&node, key))).await;
     let refused = outcomes.iter().filter(|it| matches!(it, Err(ProposeError::Overloaded)));

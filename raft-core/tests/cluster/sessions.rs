@@ -10,7 +10,7 @@ use raft_core::membership::NodeId;
 use telegraph_test_support::until;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT, eager, purged, steady};
+use super::harness::{Cluster, TIMEOUT, eager, make_leader, purged, steady};
 use super::proxy::Mode;
 
 /// Checks that a reply belongs to a command. The journal replies with the number of the command.
@@ -181,14 +181,7 @@ async fn sessions_come_along_with_a_snapshot() {
     // The member returns the stored reply from the snapshot it received, as leader, and again after
     // a rebuild from its own snapshot.
     for _ in 0..2 {
-        let mut transfers = 0..100;
-        while cluster.leader().await != away {
-            transfers.next().expect("the leadership is transferred");
-            // Another member may be leader by now, or the transfer may time out, so retry.
-            let leader = cluster.leader().await;
-            let _ = cluster.node(leader).transfer_leadership(Some(away)).await;
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        make_leader(&cluster, away).await;
         let again = cluster.node(away).propose_once(key, "once", TIMEOUT).await.unwrap();
         assert_eq!(again, Applied::new(once.position, once.reply.clone(), true));
         cluster.node(away).take_snapshot().await.unwrap();

@@ -12,7 +12,7 @@ use raft_core::membership::Member;
 use raft_core::tonic::body::Body;
 use raft_core::{Config, Context, Node, NodeBuilder, ReadLevel, StateMachine, TypedNode};
 use serde::{Deserialize, Serialize};
-use telegraph_test_support::until;
+use telegraph_test_support::{UNSETTLED, retry, until};
 use tempfile::TempDir;
 use tokio::time::timeout;
 use tower::{Service as _, ServiceExt as _};
@@ -326,17 +326,11 @@ async fn a_cluster_that_has_grown_is_found_formed_by_old_members_and_new() {
     let builder = three.builder(3).cluster_id(cluster_id).listener(socket);
     three.nodes.push(Some(builder.start().await.unwrap()));
     three.node(3).bootstrap().await.unwrap();
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        let leader = three.node(0).status().leader;
-        let leader = leader.and_then(|id| three.nodes.get(usize::try_from(id).unwrap() - 1));
-        if let Some(Some(leader)) = leader
-            && leader.node().add_learner(newcomer.clone(), TIMEOUT).await.is_ok()
-        {
-            break;
-        }
-        assert!(Instant::now() < deadline, "it is not taken in");
-    }
+    let add = || {
+        let leader = three.node(0).status().leader.unwrap_or(1);
+        three.node(leader as usize - 1).node().add_learner(newcomer.clone(), TIMEOUT)
+    };
+    retry(&UNSETTLED, add).await.unwrap();
     assert_eq!(three.all_read_the_same().await.held["a"].0, "1");
     // Both nodes were started with a member list that differs from the actual members.
     for place in [3, 1] {

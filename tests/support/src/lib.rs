@@ -19,7 +19,7 @@ pub use environment::{clean_command, this_test_program, wrapped};
 pub use files::{files_below, text};
 pub use ports::{free_address, free_port, reserve};
 pub use process::Process;
-pub use retries::{retry, retry_command};
+pub use retries::{UNSETTLED, is_election, retry, retry_command};
 #[cfg(all(unix, feature = "terminal"))]
 pub use terminal::Terminal;
 pub use waiting::{

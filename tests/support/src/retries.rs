@@ -8,7 +8,8 @@ use crate::child::{assert_no_crash, shown};
 use crate::waiting::PATIENCE;
 
 /// Parts of the errors that an election causes. On a busy machine, one can happen at any time.
-const ELECTION: [&str; 7] = [
+const ELECTION: [&str; 8] = [
+    "the leader does not answer",
     "no leader",
     "not the leader",
     "outcome is unknown",
@@ -16,6 +17,17 @@ const ELECTION: [&str; 7] = [
     "may still take effect",
     "not confirmed in time",
     "leadership transfer in progress",
+];
+
+/// Parts of the errors of a transfer or a change of members, while the leader is busy with another
+/// one or has not heard from a member.
+pub const UNSETTLED: [&str; 6] = [
+    "is under way",
+    "has answered recently",
+    "would lose the quorum",
+    "would have no quorum",
+    "to become a voter",
+    "may still complete",
 ];
 
 /// With the longest pause, these attempts fill [`PATIENCE`].
@@ -36,12 +48,17 @@ impl<'a> Retries<'a> {
     /// Returns the pause before the next attempt, or `None` if this error is final.
     fn after(&mut self, error: &str) -> Option<Duration> {
         self.attempts += 1;
-        let is_named = ELECTION.iter().chain(self.transient).any(|part| error.contains(part));
+        let is_named = is_election(error) || self.transient.iter().any(|part| error.contains(part));
         if !is_named || self.attempts == MAX_ATTEMPTS || Instant::now() > self.deadline {
             return None;
         }
         Some(MAX_PAUSE.min(Duration::from_millis(10) * self.attempts))
     }
+}
+
+/// Returns whether an election explains an error.
+pub fn is_election(error: &str) -> bool {
+    ELECTION.iter().any(|part| error.contains(part))
 }
 
 /// Runs a command again while it fails because of an election, or with one of the texts in

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 pub const PATIENCE: Duration = Duration::from_secs(300);
 
 /// The `--max-round-trip` of nodes that run beside other tests. It allows a leader about a second
-/// of silence. Tests of failover keep the default.
+/// of silence. The fault tests and drills keep the default.
 pub const BUSY_ROUND_TRIP: &str = "400ms";
 
 /// Repeats `attempt`, with pauses of `pause_ms`, until it has a result or `timeout` has passed.

@@ -6,13 +6,13 @@ use std::time::Duration;
 use raft_core_client::{Client, ClientConfig, ConnectError, Tls};
 use raft_core_discovery::Discovery;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
-use rustls::crypto::SupportedKxGroup;
-use rustls::crypto::aws_lc_rs;
 use rustls::crypto::aws_lc_rs::kx_group::{X25519, X25519MLKEM768};
+use rustls::crypto::{SupportedKxGroup, aws_lc_rs};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
+use telegraph_test_support::until;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -187,6 +187,6 @@ async fn credentials_replaced_in_their_files_are_taken_up_by_a_client_that_is_ru
     let connecting = tokio::spawn(Client::connect(config, Duration::from_secs(300)));
     assert!(heard.recv().await.unwrap().is_err(), "it believes another authority");
     write(&authority.issue("client"));
-    while heard.recv().await.unwrap().is_err() {}
+    until("a handshake", async || heard.recv().await.unwrap().is_ok()).await;
     connecting.abort();
 }

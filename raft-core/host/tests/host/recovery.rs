@@ -109,6 +109,7 @@ async fn the_hold_lasts_when_a_node_that_has_joined_leads() {
     site.ok(&format!("restore file {}", site.flags(0, 5)));
     let _first = site.start(0, 5, "");
     let second = site.start(1, 5, "--request-timeout 2s");
+    until_said(&site, "status --data-dir n0", "voters: 2").await;
     operate(&site, "transfer n1 --data-dir n0").await;
     assert_held(&site, &second, 1).await;
     // A route of the application proposes without the gateway.

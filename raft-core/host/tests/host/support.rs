@@ -9,7 +9,8 @@ use futures_util::future::join_all;
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::{Value, json};
 use telegraph_test_support::{
-    BUSY_ROUND_TRIP, PATIENCE, Process, this_test_program, until, until_some,
+    BUSY_ROUND_TRIP, PATIENCE, Process, UNSETTLED, assert_no_crash, retry, this_test_program,
+    until, until_some,
 };
 use tempfile::TempDir;
 
@@ -99,6 +100,7 @@ impl Site {
     /// Returns the exit code of a command, with all that it has printed.
     pub(crate) fn run(&self, arguments: &str) -> (i32, String) {
         let output = self.command(arguments).output().unwrap();
+        assert_no_crash(&output);
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         (output.status.code().unwrap(), text.split_once("<output>").unwrap().1.trim().into())
     }
@@ -238,5 +240,11 @@ pub(crate) async fn three(site: &Site, flags: &str) -> [Node; 3] {
 
 /// Repeats an operator's command, which an election can interrupt.
 pub(crate) async fn operate(site: &Site, arguments: &str) {
-    until(arguments, async || site.run(arguments).0 == 0).await;
+    let attempt = || async {
+        match site.run(arguments) {
+            (0, _) => Ok(()),
+            (_, said) => Err(said),
+        }
+    };
+    retry(&UNSETTLED, attempt).await.expect(arguments);
 }

@@ -164,7 +164,8 @@ macro_rules! typed_api {
                     }
                 })
             });
-            let (token, count) = reports.recv().await.unwrap();
+            let reported = tokio::time::timeout(TIMEOUT, reports.recv()).await;
+            let (token, count) = reported.unwrap().unwrap();
             assert!(token > Position::default() && count == 3, "{token} {count}");
             assert_eq!(cluster.agree_on_state($count).await, 3);
             assert_eq!(cluster.member(3).read_local($count).await.unwrap().value, 3);

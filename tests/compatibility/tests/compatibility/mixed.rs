@@ -13,7 +13,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use identity_store::IdentityStore;
-use telegraph_service::testing::{PATIENCE, Process, text, wait_until};
+use telegraph_service::testing::{
+    PATIENCE, Process, UNSETTLED, retry_command, shown, text, wait_until,
+};
 use telegraph_system_tests::registrar::register_until;
 use telegraph_system_tests::views;
 
@@ -265,7 +267,9 @@ fn under_load(site: &Site, prefix: &str, work: impl FnOnce() -> Vec<String>) -> 
 fn lead(site: &Site, leader: usize) {
     let (name, data) = (leader.to_string(), site.system.data(leader));
     wait_until(&format!("manager {leader} leads"), PATIENCE, || {
-        New.run("telegraph-manager", &["transfer", &name, "--data-dir", text(&data)]);
+        let transfer = ["transfer", &name, "--data-dir", text(&data)];
+        let done = retry_command(&UNSETTLED, || New.run("telegraph-manager", &transfer));
+        assert!(done.status.success(), "{}", shown(&done));
         (1..=3).all(|number| site.rest(number, "/cluster", "", None)["content"]["leader"] == leader)
     });
 }

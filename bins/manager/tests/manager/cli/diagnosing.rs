@@ -25,7 +25,7 @@ fn a_forming_cluster_a_removal_and_a_missing_leader_are_each_called_so() {
     fleet.start_from_file(173, hosts);
     fleet.cluster_of(hosts);
     assert_eq!(fleet.says(171, "doctor", "ok     leader").0, Some(0));
-    fleet.says(171, "status", "the timing allows 150");
+    fleet.says(171, "status", "the timing allows 400");
     for host in hosts {
         let log = fs::read_to_string(fleet.log(&name(host))).unwrap();
         assert!(!log.contains("refuses this one"), "{log}");

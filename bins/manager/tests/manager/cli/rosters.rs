@@ -6,13 +6,13 @@ use std::process::{Output, Stdio};
 use ed25519_dalek::SigningKey;
 use serde_json::{Value, json};
 use telegraph_proto::roster::Roster;
-use telegraph_service::testing::{STRANGERS, eventually, retry_command};
+use telegraph_service::testing::{STRANGERS, retry_command};
 use telegraph_test_support::{PATIENCE, wait_until};
 
 use super::fleet::{Fleet, address};
 use super::{Development, output, program, text};
 
-/// Runs a command in the fleet's directory. Returns its output, or its error.
+/// Runs a command in the fleet's directory.
 fn attempt(fleet: &Fleet, command: &str, input: &[u8]) -> Output {
     fs::write(fleet.path("input"), input).unwrap();
     let input = Stdio::from(fs::File::open(fleet.path("input")).unwrap());
@@ -24,6 +24,7 @@ fn run(fleet: &Fleet, command: &str, input: &[u8]) -> Result<String, String> {
     result_of(&attempt(fleet, command, input))
 }
 
+/// Returns the output of a command, or its error.
 fn result_of(ended: &Output) -> Result<String, String> {
     assert!(matches!(ended.status.code(), Some(0 | 1)), "{ended:?}");
     if ended.status.success() { Ok(text(&ended.stdout)) } else { Err(text(&ended.stderr)) }

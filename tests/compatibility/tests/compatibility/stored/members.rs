@@ -6,7 +6,9 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use telegraph_service::testing::{Process, eventually, free_address, retry_command, shown, text};
+use telegraph_service::testing::{
+    BUSY_ROUND_TRIP, Process, eventually, free_address, is_election, retry_command, shown, text,
+};
 
 use crate::site::programs::{Programs, printed};
 use crate::site::request;
@@ -79,7 +81,7 @@ impl Members {
     }
 
     pub(crate) fn start_one(&self, id: usize, snapshot_after: &str) -> Process {
-        let (program, arguments) = if self.kind == Kind::Typed {
+        let (program, mut arguments) = if self.kind == Kind::Typed {
             let own = [id.to_string(), text(&self.data(id)).into()];
             ("examples/upgrade-build-1", [&own, &self.raft[..]].concat())
         } else if self.kind == Kind::Tables {
@@ -98,6 +100,10 @@ impl Members {
             ];
             ("examples/kv_service", arguments)
         };
+        // The typed machine has such timing built in, and the examples of releases lack the flag.
+        if self.kind != Kind::Typed && self.programs[id - 1] == Programs::New {
+            arguments.insert(0, format!("--max-round-trip={BUSY_ROUND_TRIP}"));
+        }
         let log = self.root.join(format!("{id}.stderr"));
         let mut process = self.programs[id - 1].process(program, arguments, log, self.hours_ahead);
         process.screen = self.root.join(format!("{id}.stdout"));
@@ -129,6 +135,13 @@ impl Members {
     pub(super) fn restore(&self) {
         for id in self.kind.ids() {
             fs::remove_dir_all(self.root.join(id.to_string())).unwrap();
+        }
+        self.restore_directories();
+    }
+
+    /// Creates the data directories from the backup, and leaves the stores beside them.
+    pub(super) fn restore_directories(&self) {
+        for id in self.kind.ids() {
             let mut arguments = vec![
                 "--json".into(),
                 "restore".into(),
@@ -194,8 +207,10 @@ fn instruct(process: &mut Process, instruction: &str) -> Option<Value> {
     writeln!(process.child.as_mut()?.stdin.as_mut()?, "{instruction}").unwrap();
     let output = output_after(process, &before);
     let answer = output[before.len()..].trim_end();
+    let is_held = answer.starts_with("held");
     let has_failed =
-        ["unread", "unsure", "refused", "held"].iter().any(|it| answer.starts_with(it));
+        is_held || ["unread", "unsure", "refused"].iter().any(|it| answer.starts_with(it));
+    assert!(!has_failed || is_held || is_election(answer), "{instruction}: {answer}");
     (!has_failed).then(|| json!(answer))
 }
 

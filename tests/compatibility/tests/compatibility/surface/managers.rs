@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use telegraph_service::testing::{BUSY_ROUND_TRIP, Process, free_address, wait_until};
+use telegraph_service::testing::{
+    BUSY_ROUND_TRIP, Process, UNSETTLED, free_address, retry_command, wait_until,
+};
 
 use crate::surface::http::{Http, add_metrics};
 use crate::surface::scenario::{PATIENCE, Scenario};
@@ -109,10 +111,10 @@ impl Managers {
         scenario.attempt("telegraph-manager health --data-dir missing");
         observe_logs(scenario);
 
-        wait_until("m2 is removed and stops", PATIENCE, || {
-            scenario.run("telegraph-manager member remove m2 --data-dir m1");
-            self.processes[1].ended().is_some()
-        });
+        // After an unknown outcome, a further attempt may be refused. So the stop is the proof.
+        let remove = || scenario.run("telegraph-manager member remove m2 --data-dir m1");
+        let removed = format!("m2 stops after {:?}", retry_command(&UNSETTLED, remove));
+        wait_until(&removed, PATIENCE, || self.processes[1].ended().is_some());
         scenario.facts.add(
             "exit telegraph-manager serve, removed",
             self.processes[1].ended().unwrap().code(),
