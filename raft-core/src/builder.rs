@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_types::member::{ClusterId, Member, NodeId};
+use raft_core_types::position::Position;
 use raft_core_types::tls::Tls;
 use tonic::service::Routes;
 
@@ -188,6 +189,14 @@ impl NodeBuilder {
     /// and can pass its state on to new members.**
     pub fn no_fence(mut self, no_fence: bool) -> NodeBuilder {
         self.options.no_fence = no_fence;
+        self
+    }
+
+    /// Starts although this build [replies differently](crate::error::ChangedReply) to commands up
+    /// to a position. **Results that callers were told then change.** The environment variable
+    /// `RAFT_ACCEPT_CHANGED_REPLIES` does the same without a new build.
+    pub fn accept_changed_replies(mut self, upto: Position) -> NodeBuilder {
+        self.options.accept_changed_replies = Some(upto);
         self
     }
 

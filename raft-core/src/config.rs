@@ -390,7 +390,7 @@ fn scaled(time: Duration, by: Duration, per: Duration) -> Duration {
     Duration::from_nanos(nanos.try_into().unwrap_or(u64::MAX))
 }
 
-fn require(holds: bool, field: &'static str, why: &str) -> Result<(), ConfigError> {
+pub(crate) fn require(holds: bool, field: &'static str, why: &str) -> Result<(), ConfigError> {
     if holds { Ok(()) } else { Err(ConfigError { field, why: why.into() }) }
 }
 

@@ -41,6 +41,7 @@ mod membership;
 pub(crate) mod outcome;
 pub(crate) mod propose;
 pub(crate) mod refusal;
+mod replay;
 mod replication;
 mod responder;
 mod runtime;
@@ -64,6 +65,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use openraft::LinearizerOption;
 use openraft::errors::{LinearizableReadError, RaftError};
+use openraft::storage::RaftStateMachine as _;
 use raft_core_log::LogStore;
 use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
@@ -72,9 +74,11 @@ use tokio::sync::watch;
 use crate::config::Config;
 use crate::consensus::apply::follow::LogFollower;
 use crate::consensus::apply::history::History;
+use crate::consensus::apply::kept_store::{Directory, KeptStore};
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::progress::Progress;
 use crate::consensus::apply::recovery::not_started;
+use crate::consensus::apply::snapshot_build::SnapshotBuild;
 use crate::consensus::apply::{Applier, Raft, recovery};
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log::Log;
@@ -82,6 +86,7 @@ use crate::consensus::log_clock::{LogClock, StampSignals};
 use crate::consensus::log_filter::LogScope;
 use crate::consensus::membership::change::ChangeLock;
 use crate::consensus::refusal::NotLeading;
+use crate::consensus::replay::Replay;
 use crate::consensus::replication::append_in::InboundCalls;
 use crate::consensus::replication::clocks::MemberClocks;
 use crate::consensus::replication::network::Network;
@@ -92,10 +97,12 @@ use crate::consensus::status::EngineView;
 use crate::consensus::types::{LogId, position};
 use crate::error::StartError;
 use crate::identity::high_water::LostEntries;
+use crate::identity::inherited;
 use crate::identity::retired::Retirement;
+use crate::identity::text_file::DataFiles;
 use crate::membership::client::MemberClient;
 use crate::runtime::tasks::blocking;
-use crate::storage::replies::{ReplyStore, ReplyStoreParts};
+use crate::storage::replies::ReplyStoreParts;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::offer::SnapshotOffers;
 use crate::telemetry::observer::Observer;
@@ -115,6 +122,12 @@ pub(crate) struct EngineParts {
     pub(crate) snapshots: SnapshotDir,
     /// What the reply store needs, if the machine is typed.
     pub(crate) replies: Option<ReplyStoreParts>,
+    /// Position up to which a replay may change replies.
+    pub(crate) accepted: Option<Position>,
+    /// Files of the data directory.
+    pub(crate) files: DataFiles,
+    /// Identifies this executable and its state machine.
+    pub(crate) build: u32,
     /// Size of the log that is kept behind a snapshot for subscribers, in bytes.
     pub(crate) keep_log_bytes: u64,
     /// Client for calls to the other members.
@@ -154,6 +167,9 @@ pub(crate) struct Engine {
     /// Last requested leadership transfer: the term of this node as leader, and the successor.
     last_transfer: Arc<watch::Sender<Option<(u64, NodeId)>>>,
     rebuilds: u64,
+    images: Arc<SnapshotBuild>,
+    /// Present until a leader is known to have the history of a store that has lost its directory.
+    kept_store: Arc<watch::Sender<Option<KeptStore>>>,
 }
 
 impl fmt::Debug for Engine {
@@ -177,15 +193,16 @@ impl Engine {
     #[expect(clippy::too_many_lines, reason = "older than this check")]
     async fn recover_and_start(config: &Config, parts: EngineParts) -> Result<Engine, StartError> {
         let readable = config.readable_version;
-        let EngineParts { snapshots, machine, log, observer, .. } = &parts;
+        let replay = Replay::prepare(&parts.machine, parts.replies, parts.accepted).await?;
+        let EngineParts { ref snapshots, ref machine, ref log, ref members, ref observer, .. } =
+            parts;
+        let is_unstarted = !inherited::is_saved(&parts.files);
+        let data = Directory { registry: &members.registry, is_unstarted };
         let (recovered, newest) =
-            recovery::recover_from(snapshots, machine, log, readable, observer).await?;
+            recovery::recover_from(snapshots, machine, log, readable, data, observer).await?;
         let mut progress = Progress::new(config.snapshot_after_bytes, parts.history);
         let applied = recovered.engine_state.records.applied.map(position);
-        if let Some(replies) = parts.replies {
-            let index = applied.unwrap_or_default().index;
-            progress.store = blocking(move || ReplyStore::open(replies, index)).await;
-        }
+        progress.store = replay.store();
         let progress = Arc::new(progress);
         let changes = LogFollower::new(Arc::clone(&parts.log), Arc::clone(&progress), applied)
             .map_err(|error| StartError::Damaged(error.into()))?;
@@ -207,7 +224,15 @@ impl Engine {
         )
         .reading(readable)
         .writing_snapshots_in(config.snapshot_share_percent);
+        applier.needs_reset = recovered.kept.is_some();
         applier.read_state_checksum().await;
+        let images = Arc::new(applier.get_snapshot_builder().await);
+
+        replay.run(&mut applier, &log, applied, &parts.observer.fatal_error).await?;
+        let found = applied.unwrap_or_default().index;
+        let inherited = blocking(move || inherited::update(&parts.files, parts.build, found));
+        progress.distrust_replay_upto(inherited.await);
+
         let observer = parts.observer;
         let sent = (offers.clone(), Arc::clone(&progress));
         // Equal to the leader lease, after which the other members may elect another leader.
@@ -270,6 +295,8 @@ impl Engine {
             quiet_term,
             observer,
             rebuilds: u64::from(recovered.rebuilt),
+            images,
+            kept_store: Arc::new(watch::Sender::new(recovered.kept)),
         })
     }
 

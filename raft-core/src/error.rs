@@ -19,6 +19,7 @@ use thiserror::Error;
 pub use crate::config::ConfigError;
 pub use crate::runtime::applying::ApplyPanic;
 pub use crate::state_machine::MachineError;
+pub use crate::types::changed_reply::ChangedReply;
 pub use crate::types::key_limits::KeyLimitsError;
 pub use crate::types::log_time::AcceptClockError;
 pub use crate::types::membership::{ChangeError, Unsuitable};
@@ -106,6 +107,12 @@ pub enum StartError {
     /// The types of this build cannot read the stored data, which is unchanged and not damaged.
     #[error("cannot start this build, because the types differ from the stored data: {0}")]
     Schema(#[from] SchemaChange),
+    /// A replay of the log by this build would change a reply. The state is unchanged.
+    #[error("cannot start this build: {0}")]
+    ChangedReply(#[from] ChangedReply),
+    /// The state machine holds data that the data directory cannot rebuild. It is unchanged.
+    #[error("the state machine's store was left as it is, because {0}")]
+    ForeignStore(&'static str),
 }
 
 impl StartError {
@@ -165,9 +172,9 @@ pub enum ReadError {
     Stopped(#[from] StopReason),
     /// This replica is [fenced](crate::guide::operations#diverged-replicas).
     #[error(
-        "this replica is fenced, because its state differs from that of a majority; use another \
-         node. To rebuild it, back it up, and replace it by a node with an empty data directory \
-         while the others have a quorum"
+        "this replica is fenced, because its replies or its state have differed from a majority's; \
+         use another node. To rebuild it, keep its files, and replace it by a node with an empty \
+         data directory while the others have a quorum"
     )]
     Fenced,
 }

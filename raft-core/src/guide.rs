@@ -28,6 +28,7 @@
 #[doc = include_str!("../docs/cluster.md")]
 pub mod cluster {}
 
+/// [guarantees]: crate::guide::guarantees
 /// [older-releases]: crate::guide::operations#older-releases
 ///
 #[doc = include_str!("../docs/evolution.md")]

@@ -9,6 +9,7 @@
 //! DATA/starts      its last starts, which distinguish it from a copy (`starts.rs`)
 //! DATA/retired     the reason why the node must never start again (`retired.rs`), if any
 //! DATA/fenced      exists if the state has differed from a majority's (`fence.rs`)
+//! DATA/inherited   how much of the state other builds have made (`inherited.rs`)
 //! DATA/reached     how far the log had reached (`high_water.rs`)
 //! DATA/clock       the gap between wall clock and log time (`clock_gap.rs`), if any
 //! DATA/log-time    a log time after the last command (`time_floor.rs`), if any
@@ -33,6 +34,7 @@ pub(crate) mod cluster_line;
 pub(crate) mod fence;
 pub(crate) mod high_water;
 pub(crate) mod hold;
+pub(crate) mod inherited;
 pub(crate) mod known_incarnations;
 pub(crate) mod lineage;
 pub(crate) mod retired;

@@ -23,6 +23,7 @@
 
 mod copies;
 mod formation;
+mod kept_store;
 mod membership;
 mod proposals;
 mod queries;
@@ -213,6 +214,7 @@ impl RaftService for Service {
         let (at, mut requests) = (remote(&request), request.into_inner());
         let first = first_message(&mut requests, FIRST_MESSAGE_TIMEOUT).await?;
         let from = self.admit(Rpc::Append, at, first.caller.as_ref()).await?.id;
+        self.guard_kept_store(first.vote).await?;
         let requests = stream::once(async { Ok(first) }).chain(requests);
         Ok(Response::new(Box::pin(self.engine.inbound().append(from, requests))))
     }
@@ -224,6 +226,7 @@ impl RaftService for Service {
         let (at, request) = (remote(&request), request.into_inner());
         let from = self.admit(Rpc::Snapshot, at, request.caller.as_ref()).await?.id;
         self.check_types(at, request.caller.as_ref(), request.meta.as_ref())?;
+        self.guard_kept_store(request.vote).await?;
         self.engine.snapshot_offset(from, request).await.map(Response::new)
     }
 
@@ -236,6 +239,7 @@ impl RaftService for Service {
         let first = first_message(&mut chunks, DEADLINE_MAX).await?;
         let from = self.admit(Rpc::Snapshot, at, first.caller.as_ref()).await?.id;
         self.check_types(at, first.caller.as_ref(), first.meta.as_ref())?;
+        self.guard_kept_store(first.vote).await?;
         self.engine.install_snapshot(from, first, chunks).await.map(Response::new)
     }
 

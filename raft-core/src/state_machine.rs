@@ -110,8 +110,16 @@ pub trait OnDiskStateMachine: Send + 'static {
         None
     }
 
-    /// Removes the state and all records.
+    /// Removes the state and all records. It is called only when the state
+    /// [can be rebuilt](crate::guide::operations#a-store-without-its-data-directory).
     fn reset(&mut self) -> Result<(), MachineError>;
+
+    /// Returns whether the store has any of the application's data. It is asked at a first start,
+    /// if no command has reached the store. The node then refuses to start, because other members
+    /// and backups would lack that data. The default is false, which checks nothing.
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
 
     /// Declares the types of a machine that encodes with [`codec`](crate::command::codec). The node
     /// then checks them against its data and the other members. Such a machine must read commands
@@ -180,6 +188,25 @@ pub trait OnDiskStateMachine: Send + 'static {
     #[doc(hidden)]
     fn typed_support(&self) -> Option<Arc<TypedSupport>> {
         None
+    }
+
+    /// Returns the records of a state that this build cannot use, and which `records` leaves out.
+    #[doc(hidden)]
+    fn unusable_records(&self) -> Option<Vec<KeyValue>> {
+        None
+    }
+
+    /// Makes all later changes of a typed machine provisional, including a `reset`. They are undone
+    /// if the machine is dropped before `pass_trial`.
+    #[doc(hidden)]
+    fn begin_trial(&mut self) -> Result<(), MachineError> {
+        Ok(())
+    }
+
+    /// Keeps the changes since `begin_trial`, if that was called.
+    #[doc(hidden)]
+    fn pass_trial(&mut self) -> Result<(), MachineError> {
+        Ok(())
     }
 
     /// Returns checksums of the whole state: one from before the last `apply`, and one after each

@@ -6,13 +6,12 @@
 //! again.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::fs;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver};
 use std::thread::JoinHandle;
+use std::{fmt, fs};
 
 use bytes::Bytes;
 use raft_core::command::codec;
@@ -248,6 +247,11 @@ impl OnDiskStateMachine for Store {
 
     fn records(&self) -> Result<Vec<Pair>, MachineError> {
         Ok(self.all_records().map_err(failed)?.into_iter().collect())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        let look = || Ok(self.reader.database.begin_read()?.open_table(PAIRS)?.first()?.is_some());
+        look().map_err(|error: redb::Error| failed(error))
     }
 
     fn apply(

@@ -167,9 +167,11 @@ impl AdminService for Admin {
 impl BackupStreamService for Admin {
     type ReadBackupStream = Chunks;
 
-    async fn read_backup(&self, _: Request<ReadBackupRequest>) -> Answer<Chunks> {
+    async fn read_backup(&self, request: Request<ReadBackupRequest>) -> Answer<Chunks> {
         let node = &self.admit(None)?.node;
-        stream::send(node, self.program, QUORUM_TIMEOUT, None).await.map(Response::new)
+        stream::send(node, self.program, request.into_inner(), QUORUM_TIMEOUT, None)
+            .await
+            .map(Response::new)
     }
 }
 

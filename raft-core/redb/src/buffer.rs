@@ -19,9 +19,7 @@ use raft_core_disk::{Disk, DiskFile};
 use redb::{Database, Durability, ReadTransaction, ReadableDatabase as _, WriteTransaction};
 
 use crate::layer::Layer;
-use crate::layout::{
-    ABOUT, HEAD, STRICT_HEAD, UNSYNCED_BYTES, cause, conclude, failed, read_head, remove_about,
-};
+use crate::layout::{ABOUT, HEAD, STRICT_HEAD, cause, conclude, failed, read_head, remove_about};
 use crate::stack::{Base, Stack};
 
 /// Largest size of the changes in one commit of a flush, whose pages should stay in the cache.
@@ -107,14 +105,14 @@ impl Buffer {
         top.bytes().saturating_add(self.limit_bytes / 2)
     }
 
-    /// Returns the disk space that a flush may take before it is due. The disk is asked only for a
-    /// large layer.
+    /// Returns the disk space that a flush may take before it is due. The guard of a low disk
+    /// cannot see buffered rows, so they must stay a small part of the free space.
     fn disk_limit(&self, top: &Layer) -> usize {
-        if top.flush_bytes() <= UNSYNCED_BYTES {
-            return UNSYNCED_BYTES;
+        if top.flush_bytes() <= STEP_BYTES {
+            return STEP_BYTES;
         }
         let free_bytes = self.disk.space(&self.directory).map_or(u64::MAX, |it| it.free_bytes);
-        usize::try_from(free_bytes / 4).unwrap_or(usize::MAX).max(UNSYNCED_BYTES)
+        usize::try_from(free_bytes / 4).unwrap_or(usize::MAX).max(STEP_BYTES)
     }
 
     /// Returns how much is used of the scarcest reserve: of memory, of replay or of disk space.
@@ -188,10 +186,10 @@ impl Buffer {
         Ok(())
     }
 
-    /// Lets [`run`](Buffer::run) end once the file has everything.
-    pub(crate) fn close(&self) {
+    /// Lets [`run`](Buffer::run) end once the file has everything, or all but the top layer.
+    pub(crate) fn close(&self, discards_top: bool) {
         let mut state = self.state();
-        if state.replay_bytes > 0 {
+        if state.replay_bytes > 0 && !discards_top {
             state.freeze();
         }
         state.is_closing = true;

@@ -13,7 +13,10 @@ use raft_core::command::schema::Schema;
 use raft_core::error::MachineError;
 use raft_core::state_machine::Records;
 use raft_core_disk::Disk;
-use redb::{Database, Durability, ReadTransaction, ReadableDatabase as _, WriteTransaction};
+use redb::{
+    Database, Durability, ReadTransaction, ReadableDatabase as _, ReadableTableMetadata as _,
+    Savepoint, TableHandle as _, WriteTransaction,
+};
 use serde::de::DeserializeOwned;
 
 use crate::access::Access;
@@ -53,6 +56,12 @@ impl View {
         Ok(View::new(head, is_strict, Access::Read(open.into())))
     }
 
+    fn records(&self) -> Result<AllRecords, MachineError> {
+        self.transaction
+            .access()
+            .scan(RECORDS, &[Unbounded, Unbounded], End::Front, |all| all.collect())
+    }
+
     pub(crate) fn tables<S: DeserializeOwned>(&self) -> Result<S, MachineError> {
         bind(Arc::downgrade(&self.transaction), &self.head.tables)
     }
@@ -61,6 +70,8 @@ impl View {
 pub(crate) struct File {
     buffer: Option<Arc<Buffer>>,
     flushing: Option<JoinHandle<bool>>,
+    /// The content to which the file returns when it is closed, during a trial.
+    savepoint: Mutex<Option<Savepoint>>,
     database: Arc<Database>,
     /// Name of the state machine's type.
     machine: &'static str,
@@ -89,6 +100,7 @@ impl File {
         let file = File {
             buffer: None,
             flushing: None,
+            savepoint: Mutex::default(),
             database: database.into(),
             machine,
             schema,
@@ -137,8 +149,48 @@ impl File {
     }
 
     pub(crate) fn records(&self) -> Result<AllRecords, MachineError> {
-        let View { transaction, .. } = self.read()?;
-        transaction.access().scan(RECORDS, &[Unbounded, Unbounded], End::Front, |all| all.collect())
+        self.read()?.records()
+    }
+
+    /// Returns the records of content that does not suit this build, if they can be read.
+    pub(crate) fn unusable_records(&self) -> Option<AllRecords> {
+        if self.fits.load(Ordering::Acquire) {
+            return None;
+        }
+        View::of(self.database.begin_read().ok()?).ok()?.records().ok()
+    }
+
+    /// Returns whether the application has a row here, even one that this build cannot use.
+    pub(crate) fn has_rows(&self) -> Result<bool, MachineError> {
+        let open = self.database.begin_read().map_err(failed)?;
+        for table in open.list_tables().map_err(failed)? {
+            let is_application = table.name().parse::<u32>().is_ok();
+            if is_application
+                && !open.open_untyped_table(table).map_err(failed)?.is_empty().map_err(failed)?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Makes later changes provisional. It must precede the first change.
+    pub(crate) fn set_savepoint(&self) -> Result<(), MachineError> {
+        let open = self.database.begin_write().map_err(failed)?;
+        let savepoint = open.ephemeral_savepoint().map_err(failed)?;
+        *self.savepoint.lock().unwrap_or_else(PoisonError::into_inner) = Some(savepoint);
+        open.abort().map_err(failed)
+    }
+
+    pub(crate) fn take_savepoint(&self) -> Option<Savepoint> {
+        self.savepoint.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    fn roll_back(&self, savepoint: &Savepoint) -> Result<(), MachineError> {
+        // A command that has panicked may still hold its transaction.
+        let mut open = self.database.try_begin_write().map_err(failed)?;
+        open.restore_savepoint(savepoint).map_err(failed)?;
+        open.commit().map_err(failed)
     }
 
     /// Returns the state of the last commit.
@@ -314,9 +366,19 @@ impl File {
 
 impl Drop for File {
     fn drop(&mut self) {
-        self.buffer.iter().for_each(|buffer| buffer.close());
+        // A kill before the rollback must not leave the rows of a refused build in the file.
+        let savepoint = self.take_savepoint();
+        self.buffer.iter().for_each(|buffer| buffer.close(savepoint.is_some()));
         let is_flushed = self.flushing.take().is_none_or(|thread| thread.join().unwrap_or(false));
-        if is_flushed && !std::thread::panicking() && self.fits.load(Ordering::Acquire) {
+        if let Some(savepoint) = savepoint {
+            if let Err(error) = self.roll_back(&savepoint) {
+                tracing::error!(
+                    why = cause(&error),
+                    "failed to undo the replay of this build, so the tables may keep its changes; \
+                     move tables.redb away before you start another build"
+                );
+            }
+        } else if is_flushed && !std::thread::panicking() && self.fits.load(Ordering::Acquire) {
             // Without a seal, the next start only takes longer.
             let _ = self.seal();
         }

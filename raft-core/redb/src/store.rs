@@ -21,7 +21,7 @@ use raft_core::query::QueryTypes;
 use raft_core::state_machine::{
     Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
-use raft_core_disk::{Disk, RealDisk};
+use raft_core_disk::{Disk, RealDisk, remove_unsynced};
 
 use crate::batch::Batch;
 use crate::binding::{numbers_of, row_types};
@@ -38,6 +38,9 @@ use crate::types::{checked_schema, decode_state, image_checksum, types_of};
 use crate::verification::empty_sum;
 
 const FILE_NAME: &str = "tables.redb";
+
+/// The file in which a build on trial rebuilds the tables.
+const TRIAL_FILE_NAME: &str = "tables.trial";
 
 /// Default size of the cache, in bytes. The system's own cache holds more where there is room.
 const CACHE_BYTES: usize = 16 << 20;
@@ -64,6 +67,8 @@ pub struct Store<M> {
     checksums: Option<Vec<u64>>,
     /// Fields whose types have been searched for flaws.
     checked_tables: BTreeSet<usize>,
+    /// Whether the open file is [`TRIAL_FILE_NAME`].
+    is_aside: bool,
 }
 
 struct Queries<M> {
@@ -85,6 +90,7 @@ impl<M: RedbMachine> Store<M> {
             support: OnceLock::new(),
             checksums: None,
             checked_tables: BTreeSet::new(),
+            is_aside: false,
         }
     }
 
@@ -169,14 +175,10 @@ impl<M: RedbMachine> Store<M> {
     /// a full disk, and accepted the types.
     fn opened(&self) -> Result<&Reader<M>, MachineError> {
         if !self.reader.is_open() {
-            let homeless = || {
-                MachineError::new(
-                    "the store has no directory; use `Store::start`, or set `Store::directory`",
-                )
-            };
-            let directory = self.directory.as_ref().ok_or_else(homeless)?;
+            let path = self.path(if self.is_aside { TRIAL_FILE_NAME } else { FILE_NAME })?;
             let (schema, row_types) = (checked_schema::<M>()?, row_types::<M>()?);
-            let path = directory.join(FILE_NAME);
+            // A killed start may have left it.
+            self.remove_trial_file()?;
             let database = open_database(self.disk.as_deref(), &path, self.cache_bytes)
                 .map_err(|error| MachineError::new(format!("{}: {error}", path.display())))?;
             let mut file = File::open(
@@ -187,14 +189,28 @@ impl<M: RedbMachine> Store<M> {
                 M::BEGAN_IN_MEMORY,
             )?;
             if self.buffer_bytes > 0 {
-                let disk = self.disk.clone().unwrap_or_else(|| Arc::new(RealDisk));
-                file.start_buffer(disk, &path, self.buffer_bytes)?;
+                file.start_buffer(self.disk(), &path, self.buffer_bytes)?;
             }
             // A file that cannot be read is rebuilt.
             file.read().iter().for_each(|view| self.show_mode(view));
             self.reader.set_file(Some(file));
         }
         Ok(&self.reader)
+    }
+}
+
+impl<M> Store<M> {
+    fn disk(&self) -> Arc<dyn Disk> {
+        self.disk.clone().unwrap_or_else(|| Arc::new(RealDisk))
+    }
+
+    fn path(&self, name: &str) -> Result<PathBuf, MachineError> {
+        let homeless = "the store has no directory; use `Store::start`, or set `Store::directory`";
+        Ok(self.directory.as_ref().ok_or_else(|| MachineError::new(homeless))?.join(name))
+    }
+
+    fn remove_trial_file(&self) -> Result<(), MachineError> {
+        Ok(remove_unsynced(&*self.disk(), &self.path(TRIAL_FILE_NAME)?)?)
     }
 }
 
@@ -258,7 +274,36 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
 
     fn reset(&mut self) -> Result<(), MachineError> {
         self.checksums = None;
+        // A savepoint would not outlast a kill, and would keep every page of a long replay. So a
+        // build on trial rebuilds the tables in a file of its own.
+        if self.opened()?.with_file(|file| Ok(file.take_savepoint().is_some()))? {
+            self.reader.set_file(None);
+            self.is_aside = true;
+        }
         self.opened()?.with_file(|file| file.replace(&[], |_| Ok(())))
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        self.opened()?.with_file(File::has_rows)
+    }
+
+    fn unusable_records(&self) -> Option<AllRecords> {
+        self.reader.with_file(|file| Ok(file.unusable_records())).ok()?
+    }
+
+    fn begin_trial(&mut self) -> Result<(), MachineError> {
+        self.opened()?.with_file(File::set_savepoint)
+    }
+
+    fn pass_trial(&mut self) -> Result<(), MachineError> {
+        self.opened()?.with_file(|file| Ok(file.take_savepoint()))?;
+        if self.is_aside {
+            let path = self.path(FILE_NAME)?;
+            self.disk().rename(&self.path(TRIAL_FILE_NAME)?, &path)?;
+            self.is_aside = false;
+            self.disk().sync_dir(path.parent().unwrap_or(&path))?;
+        }
+        Ok(())
     }
 
     fn typed_support(&self) -> Option<Arc<TypedSupport>> {
@@ -336,6 +381,10 @@ impl<M: RedbMachine> Default for Store<M> {
 impl<M> Drop for Store<M> {
     fn drop(&mut self) {
         self.reader.set_file(None);
+        if self.is_aside {
+            // The next start tries again.
+            let _ = self.remove_trial_file();
+        }
     }
 }
 

@@ -8,7 +8,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use raft_core::error::MachineError;
 use raft_core::membership::NodeId;
-use raft_core::testing::{Cluster, ClusterPlan, MachineSuite, Random, assert_types};
+use raft_core::testing::{
+    Cluster, ClusterPlan, MachineSuite, Random, assert_replay_of, assert_types,
+};
 
 use crate::machine::RedbMachine;
 use crate::node::RedbNode;
@@ -31,6 +33,13 @@ pub fn suite<M: RedbMachine>(
 #[track_caller]
 pub fn assert_schema<M: RedbMachine>(path: impl AsRef<Path>) {
     assert_types(&types_of::<M>(), path);
+}
+
+/// Works like [`raft_core::testing::assert_replay`], and also reads a file that a state machine in
+/// memory has recorded before its move to tables.
+#[track_caller]
+pub fn assert_replay<M: RedbMachine>(path: impl AsRef<Path>, commands: &[M::Command]) {
+    assert_replay_of::<Store<M>, _>(|it| Store::<M>::new().directory(it), path.as_ref(), commands);
 }
 
 /// A [`Cluster`] whose members keep tables. They lie on the members' disks, so a simulated power

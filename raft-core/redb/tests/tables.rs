@@ -5,6 +5,8 @@
 #[expect(dead_code, reason = "its `main`")]
 #[path = "../examples/job_queue.rs"]
 mod example;
+#[path = "../../tests/shared/mounted.rs"]
+mod mounted;
 
 mod tables {
     mod bad_use;
@@ -12,13 +14,18 @@ mod tables {
     mod book;
     mod both;
     mod buffer;
+    mod changed_apply;
     mod divergence;
     mod feed;
     mod formats;
+    mod fresh_backups;
     mod growing;
     mod job_queue;
+    mod kept_stores;
     mod keys;
+    mod low_disk;
     mod member;
+    mod office;
     mod ordinary_types;
     mod panics;
     mod persistent_map;

@@ -6,11 +6,13 @@ pub(crate) mod batch;
 pub(crate) mod engine_records;
 pub(crate) mod follow;
 pub(crate) mod history;
+pub(crate) mod kept_store;
 pub(crate) mod machine;
 pub(crate) mod preload;
 pub(crate) mod progress;
 pub(crate) mod recovery;
 mod repeats;
+pub(crate) mod replay_check;
 mod replies;
 pub(crate) mod sessions;
 mod skipped;
@@ -35,6 +37,7 @@ use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
 use crate::consensus::apply::history::{add_commands, add_replies, add_states};
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::progress::Progress;
+use crate::consensus::apply::replay_check::ReplayCheck;
 use crate::consensus::apply::sessions::Sessions;
 use crate::consensus::apply::skipped::Skipped;
 use crate::consensus::apply::snapshot_build::{
@@ -47,7 +50,7 @@ use crate::consensus::types::{
 };
 use crate::consensus::wire::{Malformed, read_tombstones};
 use crate::runtime::fatal_error::FatalError;
-use crate::state_machine::MachineError;
+use crate::state_machine::{Entry, MachineError};
 use crate::storage::replies::ReplyPage;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::SnapshotFile;
@@ -82,6 +85,10 @@ pub(crate) struct Applier {
     progress: Arc<Progress>,
     fatal_error: FatalError,
     observer: Observer,
+    /// Present during the replay at the start, if another build has given the stored replies.
+    pub(crate) check: Option<ReplayCheck>,
+    /// Whether the machine still holds the state of a lost data directory (`kept_store.rs`).
+    pub(crate) needs_reset: bool,
 }
 
 /// Entries that are applied in one transaction.
@@ -119,6 +126,8 @@ impl Applier {
             progress,
             fatal_error,
             observer,
+            check: None,
+            needs_reset: false,
         }
     }
 
@@ -161,6 +170,25 @@ impl Applier {
         }
     }
 
+    /// Empties a kept store, now that a leader supplies its entries.
+    async fn reset_kept_store(&mut self) -> io::Result<()> {
+        if std::mem::take(&mut self.needs_reset) {
+            let reset = self.machine.run(|machine| machine.reset()).await?;
+            reset.map_err(|error| failed(&self.fatal_error, error))?;
+            self.read_state_checksum().await;
+        }
+        Ok(())
+    }
+
+    async fn check_replay(&mut self, entries: &[Entry], replies: &[Bytes]) -> io::Result<()> {
+        let Some(mut check) = self.check.take() else { return Ok(()) };
+        let replies = ReplayCheck::replies_of(entries, replies);
+        let compared = blocking(move || Ok(check.compare(replies).map(|()| check))).await?;
+        let compared = compared.inspect_err(|it| self.fatal_error.record(Arc::new(it.clone())));
+        self.check = Some(compared.map_err(io::Error::other)?);
+        Ok(())
+    }
+
     async fn apply_batch(&mut self, batch: Batch) -> io::Result<()> {
         let Batch { mut decided, responders, bytes, membership } = batch;
         let (Some(last), false) = (self.engine_state.records.applied, responders.is_empty()) else {
@@ -186,7 +214,9 @@ impl Applier {
             let step = |all: &[Bytes]| step.with(decided.refused(if is_typed { all } else { &[] }));
             let is_volatile = machine.is_volatile();
             let replies = machine.apply(&decided.entries, &|replies| {
-                store_replies(&progress, &decided, replies, is_volatile);
+                if !is_volatile {
+                    store_replies(&progress, &decided, replies, is_volatile);
+                }
                 let mut records = engine_records.clone();
                 changes.append_records(replies, &mut records);
                 step(replies).append_records(&mut records);
@@ -194,17 +224,21 @@ impl Applier {
             });
             *progress.in_machine() = replies.is_ok().then(|| position(last));
             let replies = replies?;
-            let step = step(&replies);
-            match replies.len() == decided.entries.len() {
-                true => Ok((decided, changes, step, replies, machine.state_checksums())),
-                false => {
-                    Err(MachineError::new("`apply` must return exactly one reply for each entry"))
-                }
+            if is_volatile {
+                store_replies(&progress, &decided, &replies, is_volatile);
             }
+            let step = step(&replies);
+            if replies.len() != decided.entries.len() {
+                return Err(MachineError::new(
+                    "`apply` must return exactly one reply for each entry",
+                ));
+            }
+            Ok((decided, changes, step, replies, machine.state_checksums()))
         });
         let (mut decided, changes, step, replies, states) =
             applied.await?.map_err(|error| failed(&self.fatal_error, error))?;
         self.observer.metrics.apply.time(given.elapsed());
+        self.check_replay(&decided.entries, &replies).await?;
         add_replies(&mut sums, &replies, self.machine.typed.as_deref());
         add_states(&mut sums, &states);
         if is_typed {
@@ -217,11 +251,7 @@ impl Applier {
         self.progress.skipped().keep(step);
         self.progress.show(&mut self.engine_state, &self.observer);
         self.progress.volume.add(bytes as u64, last.index);
-        for (responder, outcome) in responders.into_iter().zip(decided.outcomes(replies)) {
-            if let Some(responder) = responder {
-                responder.send(outcome);
-            }
-        }
+        respond(responders, decided, replies);
         if let Some(store) = &self.progress.store {
             store.write_if_full().await;
         }
@@ -242,6 +272,8 @@ impl RaftStateMachine<TypeConfig> for Applier {
     where
         Strm: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
+        self.reset_kept_store().await?;
+
         // `engine_state` runs ahead of the state machine while a batch is decided. This is safe,
         // because the node stops at the first error and then never uses `engine_state` again.
         let mut batch = self.next_batch();
@@ -290,6 +322,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
         *self.progress.in_machine() = None;
         let restored = restore(&self.machine, &file, engine_records).await?;
         self.engine_state = restored.map_err(|error| failed(&self.fatal_error, error))?;
+        self.needs_reset = false;
         self.observer.snapshot_installed(file.upto(), file.meta.length, began.elapsed());
         self.offers.replace(file);
         self.progress
@@ -303,6 +336,18 @@ impl RaftStateMachine<TypeConfig> for Applier {
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         let offered = self.offers.offered(Instant::now());
         offered.map(openraft_snapshot).transpose().map_err(invalid)
+    }
+}
+
+fn respond(
+    responders: Vec<Option<ApplyResponder<TypeConfig>>>,
+    decided: DecidedBatch,
+    replies: Vec<Bytes>,
+) {
+    for (responder, outcome) in responders.into_iter().zip(decided.outcomes(replies)) {
+        if let Some(responder) = responder {
+            responder.send(outcome);
+        }
     }
 }
 
@@ -367,7 +412,8 @@ pub(crate) fn records_of(file: &SnapshotFile) -> Result<EngineRecords, Malformed
     })
 }
 
-/// Adds a batch to the reply store. A typed machine causes this once, before it commits the batch.
+/// Adds a batch to the reply store. That precedes the commit of tables. For a state in memory it
+/// comes last, so that a batch that panics leaves no reply to which a corrected build is held.
 fn store_replies(
     progress: &Progress,
     decided: &DecidedBatch,

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use raft_core_types::position::Position;
 
 use crate::consensus::Engine;
+use crate::consensus::apply::kept_store::KeptStore;
 
 impl Engine {
     /// Takes a step of the audit (`apply/audit.rs`), as the leader.
@@ -12,6 +13,21 @@ impl Engine {
         let history = &self.progress.history;
         let fence = &self.observer.fence;
         self.progress.audit.step(self.view.us(), self.term(), &self.members(), history, fence);
+    }
+
+    /// Returns the store that waits for a leader with its history, if there is one.
+    pub(crate) fn kept_store(&self) -> Option<KeptStore> {
+        self.kept_store.borrow().clone()
+    }
+
+    /// Lets leaders replace the state of that store. Returns `false` if they already could.
+    pub(crate) fn yield_kept_store(&self) -> bool {
+        self.kept_store.send_replace(None).is_some()
+    }
+
+    /// Returns whether a snapshot by a build of this version would end a rollback.
+    pub(crate) fn is_rollback_open(&self, version: u32) -> bool {
+        self.progress.is_rollback_open(version, self.offers.newest().as_ref())
     }
 
     /// Returns whether the log lacks entries that it once had.

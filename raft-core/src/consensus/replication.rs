@@ -7,4 +7,5 @@ pub(crate) mod clocks;
 mod commit_delay;
 pub(crate) mod network;
 pub(crate) mod peer;
+mod seed;
 mod send_snapshot;

@@ -10,7 +10,9 @@ use telegraph_proto::raft as proto;
 use tonic::Status as Refusal;
 
 use crate::consensus::Engine;
+use crate::state_machine::MachineError;
 use crate::storage::replies::ReplyStore;
+use crate::storage::snapshot::file::OpenSnapshot;
 use crate::storage::snapshot::offer::SnapshotOffers;
 
 impl Engine {
@@ -43,6 +45,18 @@ impl Engine {
         if let Some(store) = &self.progress.store {
             store.in_background(method).await;
         }
+    }
+
+    /// Writes the buffered replies, if there are any.
+    pub(crate) async fn write_replies(&self) {
+        if let Some(store) = &self.progress.store {
+            store.write_if_any().await;
+        }
+    }
+
+    /// Writes an image of at most `limit` bytes for a backup.
+    pub(crate) async fn write_image(&self, limit: u64) -> Result<OpenSnapshot, MachineError> {
+        self.images.image(limit).await
     }
 
     /// Returns how much of a snapshot has already been received.

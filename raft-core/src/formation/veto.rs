@@ -5,11 +5,15 @@ use raft_core_types::member::NodeId;
 use telegraph_proto::raft::HelloReply;
 
 use crate::consensus::Engine;
+use crate::consensus::apply::kept_store;
 use crate::runtime::blocking::spawn_blocking;
 use crate::types::waiting::BlockReason;
 
 /// Returns this node's veto. A node with entries has none.
 pub(crate) async fn own(engine: &Engine) -> Option<String> {
+    if engine.kept_store().is_some() {
+        return Some(kept_store::VETO.into());
+    }
     let veto = engine.observer().formation_veto.clone().filter(|_| engine.is_fresh())?;
     spawn_blocking(move || (veto.0)()).await.unwrap_or_else(|error| Some(error.to_string()))
 }

@@ -1,20 +1,81 @@
 //! Backups of a running node.
 
+use std::error::Error as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raft_core_types::position::Position;
+
 use crate::error::{OperatorError, ReadError};
 use crate::node::Node;
+use crate::node::running::Running;
 use crate::runtime::blocking::spawn_blocking;
+use crate::runtime::tasks::blocking;
+use crate::storage::disk_space::WaterMarks;
 use crate::storage::offline::backup::{BackupSummary, backup_snapshot, read_head};
 use crate::storage::offline::error::{BackupError, OfflineError};
-use crate::storage::offline::pending::{BackupSource, PendingBackup};
+use crate::storage::offline::pending::{BackupSource, PendingBackup, is_unused};
+use crate::storage::replies::ReplyStore;
+use crate::storage::snapshot::file::OpenSnapshot;
 use crate::types::read_level::ReadLevel;
 
 impl Node {
+    /// Begins a backup with a fresh image of this node's state, so that a restore applies no
+    /// command again. The image does not become the node's snapshot.
+    ///
+    /// It works like [`Node::begin_backup`] instead ([`PendingBackup::why_no_image`]) without a
+    /// quorum, while an older `VERSION` can still read the data, and if the image does not fit on
+    /// the node's disk or cannot be read back. `timeout` limits only the wait for a quorum.
+    pub async fn begin_fresh_backup(
+        &self,
+        timeout: Duration,
+    ) -> Result<PendingBackup, BackupError> {
+        let confirmed = self.confirm_backup(timeout).await?;
+        // A fenced node adds the entries after its image.
+        let _pin = self.running.engine.offers().pin_log();
+        let image = Box::pin(self.image_for_backup(&confirmed)).await;
+        let why_no_image = image.as_ref().err().cloned();
+        let mut backup = self.open_backup(confirmed, image.ok().flatten()).await?;
+        backup.why_no_image = why_no_image;
+        Ok(backup)
+    }
+
+    /// Returns `None` before the first command, because only the log shows that a backup is empty.
+    async fn image_for_backup(
+        &self,
+        confirmed: &Result<Position, ReadError>,
+    ) -> Result<Option<OpenSnapshot>, String> {
+        let Running { engine, machine, config, files, log, .. } = &*self.running;
+        // The state of a fenced replica may be the right one, and no replay would bring it back.
+        if !matches!(confirmed, Ok(_) | Err(ReadError::Fenced)) {
+            return Err("no quorum has confirmed the state".into());
+        }
+        if let Some(typed) = machine.typed.as_ref().filter(|it| engine.is_rollback_open(it.version))
+        {
+            return Err(format!("a rollback from VERSION {} is still possible", typed.version));
+        }
+        let log = Arc::clone(log);
+        if blocking(move || is_unused(&*log)).await {
+            return Ok(None);
+        }
+
+        // The image must not make the disk low, and leaves room for a snapshot or the backup's
+        // file.
+        let files = files.clone();
+        let space = blocking(move || files.disk().space(files.directory())).await;
+        let marks = WaterMarks::new(config.low_disk_bytes, config.low_disk_percent);
+        let room = space.map_or(u64::MAX, |space| {
+            space.free_bytes.saturating_sub(marks.low_bytes(space.total_bytes)) / 2
+        });
+        engine.write_image(room).await.map(Some).map_err(|error| {
+            format!("a fresh image has failed: {}", error.source().unwrap_or(&error))
+        })
+    }
+
     /// Begins a backup of this node's last snapshot and the log after it. No snapshot is written,
-    /// so the node can still be [rolled back](crate::guide::operations#rolling-upgrades).
+    /// so the node can still be [rolled back](crate::guide::operations#rolling-upgrades). A restore
+    /// applies that log again, which [`Node::begin_fresh_backup`] avoids.
     ///
     /// The backup has all writes that were acknowledged before the call. If no quorum confirms that
     /// within `timeout`, it has all that this node holds ([`PendingBackup::unconfirmed`]).
@@ -30,10 +91,25 @@ impl Node {
     /// # }
     /// ```
     pub async fn begin_backup(&self, timeout: Duration) -> Result<PendingBackup, BackupError> {
-        let confirmed = match self.wait_for_read(ReadLevel::Linearizable, timeout).await {
-            Err(ReadError::Stopped(reason)) => return Err(OperatorError::Stopped(reason).into()),
-            other => other,
-        };
+        self.open_backup(self.confirm_backup(timeout).await?, None).await
+    }
+
+    async fn confirm_backup(
+        &self,
+        timeout: Duration,
+    ) -> Result<Result<Position, ReadError>, BackupError> {
+        match self.wait_for_read(ReadLevel::Linearizable, timeout).await {
+            Err(ReadError::Stopped(reason)) => Err(OperatorError::Stopped(reason).into()),
+            other => Ok(other),
+        }
+    }
+
+    async fn open_backup(
+        &self,
+        confirmed: Result<Position, ReadError>,
+        image: Option<OpenSnapshot>,
+    ) -> Result<PendingBackup, BackupError> {
+        self.running.engine.with_replies(ReplyStore::write).await;
         let source = BackupSource {
             files: self.running.files.clone(),
             identity: self.running.members.registry.identity(),
@@ -43,7 +119,7 @@ impl Node {
             term: self.status().term,
             confirmed,
         };
-        let opened = spawn_blocking(move || source.open()).await;
+        let opened = spawn_blocking(move || source.open(image)).await;
         Ok(opened.map_err(|_| OperatorError::Stopped(self.reason()))??)
     }
 
@@ -53,7 +129,7 @@ impl Node {
     /// returns. Call [`Node::wait_for_read`] first to include everything that any member
     /// has acknowledged.
     ///
-    /// The snapshot can end a rollback, so prefer [`Node::begin_backup`].
+    /// The snapshot can end a rollback, so prefer [`Node::begin_fresh_backup`].
     ///
     /// Fails if the file exists, if nothing was applied yet, and on errors of the disk or the state
     /// machine.

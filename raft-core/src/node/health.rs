@@ -57,6 +57,12 @@ impl Node {
         self.running.observer.fence.is_up()
     }
 
+    /// Says whether the replies or the state of a fenced replica have differed, and where.
+    #[must_use]
+    pub fn fence_reason(&self) -> Option<String> {
+        self.running.observer.fence.reason()
+    }
+
     /// Returns the versions in this node's data; `None` unless its state machine is typed.
     #[must_use]
     pub fn stored_versions(&self) -> Option<StoredVersions> {

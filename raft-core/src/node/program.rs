@@ -10,7 +10,16 @@ const BLOCK_BYTES: usize = 256 << 10;
 /// process reads the file, and blocks.
 pub fn checksum() -> u32 {
     static CHECKSUM: OnceLock<u32> = OnceLock::new();
-    *CHECKSUM.get_or_init(|| read().unwrap_or(0))
+    *CHECKSUM.get_or_init(|| {
+        read().unwrap_or_else(|error| {
+            tracing::warn!(
+                %error,
+                "cannot read this program's own file, so neither a changed `apply` nor differing \
+                 replies of replicas will be noticed; make the file readable"
+            );
+            0
+        })
+    })
 }
 
 fn read() -> io::Result<u32> {

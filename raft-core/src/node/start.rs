@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, watch};
 use tonic::service::Routes;
 use tracing::{Instrument as _, Span};
 
-use crate::config::Config;
+use crate::config::{Config, require};
 use crate::consensus::apply::attached::Attached;
 use crate::consensus::apply::history::History;
 use crate::consensus::apply::machine::Machine;
@@ -17,10 +17,9 @@ use crate::consensus::log_clock::LogClock;
 use crate::consensus::{Engine, EngineParts};
 use crate::error::StartError;
 use crate::identity::fence::Fence;
-use crate::identity::hold;
 use crate::identity::retired::Retirement;
 use crate::identity::time_floor::TimeFloor;
-use crate::identity::{clock_gap, schema_file};
+use crate::identity::{clock_gap, hold, schema_file};
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
@@ -45,6 +44,7 @@ use crate::state_machine::OnDiskStateMachine;
 use crate::transport::channels::Channels;
 use crate::transport::listener::{self, ConnectionLimits};
 use crate::transport::socket::Socket;
+use crate::types::changed_reply::ACCEPT_VARIABLE;
 use crate::types::membership::MemberRecord;
 use crate::types::start_options::StartOptions;
 use crate::types::status::{Role, Status};
@@ -59,6 +59,7 @@ pub(crate) async fn start(
     options: StartOptions,
 ) -> Result<Running, StartError> {
     config.validate()?;
+    let accepted = accepted_changes(&options)?;
     let mut config = with_effective_heartbeat(config);
     let prepared = {
         let (config, environment, node) = (config.clone(), environment.clone(), Span::current());
@@ -130,7 +131,10 @@ pub(crate) async fn start(
         replies: machine
             .typed
             .as_ref()
-            .map(|typed| storage.reply_store(typed.version, options.keep_reply_bytes)),
+            .map(|typed| storage.reply_store(typed, options.keep_reply_bytes)),
+        accepted,
+        files: storage.directory.files.clone(),
+        build: storage.build(machine.typed.as_deref()),
         keep_log_bytes: options.keep_log_bytes,
         members: members.clone(),
         retirement,
@@ -181,6 +185,16 @@ pub(crate) async fn start(
         running.leading.tasks.spawn(new_cluster::run(leading, members));
     }
     Ok(running)
+}
+
+/// Returns the position up to which replies may change, if the operator has named one.
+fn accepted_changes(options: &StartOptions) -> Result<Option<Position>, StartError> {
+    let variable = std::env::var_os(ACCEPT_VARIABLE).unwrap_or_default();
+    let text = variable.to_string_lossy().trim().trim_matches(['"', '\'']).to_uppercase();
+    let named = text.parse().ok();
+    let is_valid = text.is_empty() || named.is_some();
+    require(is_valid, ACCEPT_VARIABLE, "must be a position such as T1-I112")?;
+    Ok(named.max(options.accept_changed_replies))
 }
 
 /// Returns a number that is equal for replicas whose checksums can be compared, or 0 if the program

@@ -28,6 +28,7 @@ use crate::storage::snapshot::directory::SnapshotDir;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
 use crate::types::checked_types::CheckedTypes;
+use crate::types::typed_support::TypedSupport;
 
 /// Creates the data directory; see [`NodeBuilder::prepare`](crate::NodeBuilder::prepare).
 pub(crate) fn prepare_data_dir(config: &Config) -> Result<ClusterId, StartError> {
@@ -127,21 +128,26 @@ impl NodeStorage {
         })
     }
 
-    /// Returns the parts of the reply store for a typed machine of this `version`.
-    pub(crate) fn reply_store(&self, version: u32, keep_bytes: u64) -> ReplyStoreParts {
+    /// Identifies this executable, and the state machine within it if that is typed.
+    pub(crate) fn build(&self, typed: Option<&TypedSupport>) -> u32 {
+        crc32c::crc32c_append(self.program, typed.map_or("", |typed| typed.name).as_bytes())
+    }
+
+    /// Returns the parts of the reply store for a typed machine.
+    pub(crate) fn reply_store(&self, typed: &TypedSupport, keep_bytes: u64) -> ReplyStoreParts {
         // A restore or recovery creates a new incarnation. Old replies can also be misread after an
         // edit of their type that the schema check has not approved.
         let edits = match &self.types {
             Some(checked) => checked.types.accepted().concat(),
-            None => version.to_string(),
+            None => typed.version.to_string(),
         };
         ReplyStoreParts {
             files: self.directory.files.clone(),
             log: Arc::clone(&self.log),
             low_disk: Arc::clone(&self.observer.low_disk),
-            salt: crc32c::crc32c(
-                &[&self.directory.identity.incarnation, edits.as_bytes()].concat(),
-            ),
+            incarnation: self.directory.identity.incarnation,
+            edits,
+            build: self.build(Some(typed)),
             keep_bytes,
         }
     }

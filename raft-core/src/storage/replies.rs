@@ -1,6 +1,6 @@
 //! The reply store: what became of each command of a typed state machine, for subscribers. Neither
 //! the log nor a snapshot has the replies, or says which commands were skipped. It also has the
-//! replies that are too long for a session.
+//! replies that are too long for a session, and a replay by another build is compared with it.
 //!
 //! # Invariants
 //!
@@ -11,13 +11,15 @@
 //!    records of another node or history.
 //! 3. A kill loses no record that a replay would not bring back. Tables may become durable with
 //!    any batch, so their records are written before it is committed. A state in memory becomes
-//!    durable only with a snapshot, so its records are buffered.
+//!    durable only with a snapshot, so its records are buffered for up to a second.
 //! 4. Applying never waits for a sync. The files are synced before a snapshot is written, and at
 //!    shutdown.
 
+pub(crate) mod earlier;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 pub(crate) mod record;
+pub(crate) mod restored;
 mod segments;
 
 use std::ops::Range;
@@ -25,34 +27,50 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 
-use bytes::Bytes;
-use raft_core_disk::read_full;
 use raft_core_log::LogStore;
 use raft_core_types::position::Position;
 
 use crate::identity::text_file::DataFiles;
 use crate::runtime::blocking::spawn_blocking;
 use crate::storage::disk_space::LowDisk;
-use crate::storage::replies::record::ReplyRecord;
-use crate::storage::replies::segments::{Location, SEGMENT_BYTES, Segments};
-
-const DIRECTORY: &str = "feed-replies";
+use crate::storage::replies::earlier::EarlierReplies;
+use crate::storage::replies::record::{Author, ReplyRecord};
+use crate::storage::replies::segments::{
+    DIRECTORY, Location, RECORD_MAX_BYTES, SEGMENT_BYTES, Segments,
+};
 
 /// Size of the buffered records from which they are written, in bytes. It spreads the change to a
 /// blocking thread over thousands of small commands.
 const BUFFER_BYTES: usize = 256 << 10;
-
-/// Size of the largest record that is stored, in bytes. It bounds the memory of a reader.
-const RECORD_MAX_BYTES: usize = 16 << 20;
 
 /// What a store needs from its node.
 pub(crate) struct ReplyStoreParts {
     pub(crate) files: DataFiles,
     pub(crate) log: Arc<dyn LogStore>,
     pub(crate) low_disk: Arc<LowDisk>,
-    /// Records that were written with another salt are discarded.
-    pub(crate) salt: u32,
+    /// This and `edits` make the salt. Records with another salt are discarded.
+    pub(crate) incarnation: [u8; 16],
+    /// Stands for the edits of the replies' type that the schema check has not approved.
+    pub(crate) edits: String,
+    /// Identifies this executable and its state machine.
+    pub(crate) build: u32,
     pub(crate) keep_bytes: u64,
+}
+
+impl ReplyStoreParts {
+    /// Returns the replies of earlier runs, if this build reads them as they were meant. Blocks.
+    pub(crate) fn earlier(&self) -> Option<EarlierReplies> {
+        let earlier = EarlierReplies::open(&self.files, &self.incarnation)?;
+        (earlier.salt == self.salt_from(earlier.origin)).then_some(earlier)
+    }
+
+    fn salt(&self) -> u32 {
+        self.salt_from(crc32c::crc32c(&self.incarnation))
+    }
+
+    fn salt_from(&self, origin: u32) -> u32 {
+        crc32c::crc32c_append(origin, self.edits.as_bytes())
+    }
 }
 
 /// The stored replies of one node.
@@ -81,19 +99,35 @@ pub(crate) struct ReplyPage {
 }
 
 impl ReplyStore {
-    /// Opens the store for a state that contains the entries up to the index `applied`. Returns
-    /// `None` if that fails, or if nothing is to be kept. Blocks.
-    pub(crate) fn open(parts: ReplyStoreParts, applied: u64) -> Option<Arc<ReplyStore>> {
-        let is_wanted = parts.keep_bytes > 0;
+    /// Opens the store, which stages its records until they are [published](ReplyStore::publish).
+    /// Returns `None` if that fails. Blocks.
+    pub(crate) fn open(parts: ReplyStoreParts) -> Option<Arc<ReplyStore>> {
         let directory = parts.files.directory().join(DIRECTORY);
         let disk = Arc::clone(parts.files.disk());
-        let segments =
-            Segments::open(disk, directory, parts.salt, if is_wanted { applied } else { 0 });
-        let segments = segments.inspect_err(warn).ok().filter(|_| is_wanted)?.into();
-        let store =
-            ReplyStore { parts, buffer: Mutex::default(), segments, has_warned: false.into() };
-        store.trim();
-        Some(store.into())
+        let author = Author { build: parts.build, origin: None };
+        let segments = Segments::stage(disk, directory, parts.salt(), author);
+        let segments = segments.inspect_err(warn).ok()?.into();
+        Some(
+            ReplyStore { parts, buffer: Mutex::default(), segments, has_warned: false.into() }
+                .into(),
+        )
+    }
+
+    /// Returns `false` if nothing is to be kept.
+    pub(crate) fn is_wanted(&self) -> bool {
+        self.parts.keep_bytes > 0
+    }
+
+    /// Lets the records of a replay replace the earlier ones after the index `applied`. Blocks.
+    pub(crate) fn publish(&self, applied: u64) {
+        self.write();
+        self.change(|segments| segments.publish(if self.is_wanted() { applied } else { 0 }));
+        self.trim();
+    }
+
+    /// Removes the records of a replay that has failed. Blocks.
+    pub(crate) fn discard(&self) {
+        self.change(|segments| segments.remove_staged());
     }
 
     /// Buffers the records of commands that follow all earlier ones.
@@ -107,6 +141,13 @@ impl ReplyStore {
     /// Writes the buffer if it is full.
     pub(crate) async fn write_if_full(self: &Arc<Self>) {
         if lock(&self.buffer).bytes >= BUFFER_BYTES {
+            self.in_background(ReplyStore::write).await;
+        }
+    }
+
+    /// Writes the buffer unless it is empty.
+    pub(crate) async fn write_if_any(self: &Arc<Self>) {
+        if lock(&self.buffer).bytes > 0 {
             self.in_background(ReplyStore::write).await;
         }
     }
@@ -169,12 +210,10 @@ impl ReplyStore {
         self.write();
         let Location { indexes, path, bytes } = lock(&self.segments).locate(index);
         let Some(path) = path else { return Ok(ReplyPage { indexes, records: Vec::new() }) };
-        let mut content = vec![0; bytes.min(SEGMENT_BYTES + RECORD_MAX_BYTES as u64) as usize];
-        let file = self.parts.files.disk().open(&path);
-        let length = unless_removed(file.and_then(|file| read_full(&*file, &mut content, 0)))?;
-        let mut content = Bytes::from(content).slice(..length);
-        let records =
-            std::iter::from_fn(|| ReplyRecord::take(self.parts.salt, &mut content)).collect();
+        let mut content = unless_removed(segments::read(&**self.parts.files.disk(), &path, bytes))?;
+        let length = content.len();
+        let salt = self.parts.salt();
+        let records = std::iter::from_fn(|| ReplyRecord::take(salt, &mut content)).collect();
         if !content.is_empty() {
             let offset = length - content.len();
             let why = format!("{} is torn or damaged at byte {offset}", path.display());

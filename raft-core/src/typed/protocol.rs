@@ -6,7 +6,7 @@ use bytes::Bytes;
 use raft_core_types::codec::{self, Undecodable, Unencodable, Variants};
 use raft_core_types::command::Command;
 use raft_core_types::error::CommandError;
-use raft_core_types::schema::Checksum;
+use raft_core_types::schema::{Checksum, StoredForm};
 use raft_core_types::typed_reply::TypedReply;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -64,11 +64,14 @@ impl TypedSupport {
     pub fn new<P: Protocol>(version: u32, checks_types: bool) -> TypedSupport {
         let reply_checksum = checks_types.then(Checksum::for_type::<P::Reply>);
         TypedSupport {
+            name: std::any::type_name::<P>(),
             version,
             reads_command: |version, bytes| P::read_command(version, bytes).is_ok(),
             command_variants: variants::<P::Command>(checks_types),
             reply_variants: variants::<P::Reply>(checks_types),
             reply_checksum: reply_checksum.unwrap_or_else(Checksum::unchecked),
+            recode_reply: |reply| Some(TypedReply::<P::Reply>::decode(reply).ok()?.encode()),
+            reply_form: checks_types.then_some(StoredForm::of::<P::Reply>),
             image_checksum: |_| None,
             has_strict_mode: false,
             is_strict: false.into(),

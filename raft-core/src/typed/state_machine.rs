@@ -17,8 +17,10 @@ use serde::de::DeserializeOwned;
 /// - `apply` should report invalid commands in its reply. A panic stops the node, and the same
 ///   command then stops every other node ([runbook](crate::guide::operations#a-panic-in-apply)).
 /// - [`VERSION`](StateMachine::VERSION) must increase whenever the encoding of commands or state
-///   changes, and whenever the effect of a command changes. See
-///   [`evolution`](crate::guide::evolution).
+///   changes. See [`evolution`](crate::guide::evolution).
+/// - A command that was logged must keep its effect, because nodes apply it again. To
+///   [fix a bug](crate::guide::evolution#fixing-a-bug-in-apply), raise `VERSION`, and keep the old
+///   behaviour where [`Context::version`] is older.
 ///
 /// # Memory and start time
 ///

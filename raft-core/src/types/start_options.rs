@@ -1,6 +1,7 @@
 //! Settings of a [`NodeBuilder`](crate::NodeBuilder) that the exhaustive `Config` cannot take.
 
 use raft_core_types::limits::NESTING_LEVELS;
+use raft_core_types::position::Position;
 
 use crate::types::formation_veto::FormationVeto;
 
@@ -17,6 +18,7 @@ pub(crate) struct StartOptions {
     pub(crate) max_query_streams: u16,
     pub(crate) keep_log_bytes: u64,
     pub(crate) keep_reply_bytes: u64,
+    pub(crate) accept_changed_replies: Option<Position>,
 }
 
 impl Default for StartOptions {
@@ -32,6 +34,7 @@ impl Default for StartOptions {
             max_query_streams: 32,
             keep_log_bytes: 0,
             keep_reply_bytes: 256_000_000,
+            accept_changed_replies: None,
         }
     }
 }

@@ -7,9 +7,13 @@ use std::sync::atomic::AtomicBool;
 use bytes::Bytes;
 use raft_core_types::answer::Answer;
 use raft_core_types::codec::Variants;
-use raft_core_types::schema::Checksum;
+use raft_core_types::schema::{Checksum, StoredForm};
+use raft_core_types::typed_reply::{TypedReply, is_void};
 
 use crate::types::blocked_timers::Blockage;
+
+/// Number of characters of a reply that an error message shows.
+const SHOWN_CHARACTERS: usize = 300;
 
 /// Answers a query while commands are applied. Returns `None` once the machine has stopped.
 pub type ConcurrentQueries =
@@ -21,11 +25,17 @@ pub type FreesSpace = fn(u32, &[u8]) -> bool;
 /// Description of a machine whose replies are `TypedReply`s. It is no part of the stable API.
 #[non_exhaustive]
 pub struct TypedSupport {
+    /// Name of the machine's type. One program can contain several.
+    pub(crate) name: &'static str,
     pub(crate) version: u32,
     pub(crate) reads_command: fn(u32, &[u8]) -> bool,
     pub(crate) command_variants: Variants,
     pub(crate) reply_variants: Variants,
     pub(crate) reply_checksum: Checksum,
+    /// Decodes a reply and encodes it again, which gives it the form that this build writes.
+    pub(crate) recode_reply: fn(&[u8]) -> Option<Bytes>,
+    /// Traces the type of the replies, if that is allowed.
+    pub(crate) reply_form: Option<fn() -> StoredForm>,
     /// The next wake-up, if it cannot be encoded.
     pub(crate) bad_wake_up: Blockage,
     /// Returns a checksum of the state in a snapshot, whatever the order of its maps.
@@ -47,6 +57,46 @@ impl TypedSupport {
             .split_first()
             .map_or(0, |(kind, body)| self.reply_checksum.of(body) ^ u64::from(*kind))
     }
+
+    /// Returns whether this build's reply means the same as the one that another build has stored.
+    pub(crate) fn is_same_reply(&self, stored: &[u8], replayed: &[u8]) -> bool {
+        if stored == replayed {
+            return true;
+        }
+        // The caller has only learnt that the command was applied.
+        if is_unencodable(stored) {
+            return !is_void(replayed);
+        }
+
+        // JSON text has another form once its type has gained an optional field.
+        let checksum = |reply: &[u8]| match (self.recode_reply)(reply) {
+            Some(recoded) => self.checksum_of_reply(&recoded),
+            None => self.checksum_of_reply(reply),
+        };
+        checksum(stored) == checksum(replayed)
+    }
+
+    /// Describes an encoded reply in an error message.
+    pub(crate) fn show_reply(&self, reply: &[u8]) -> String {
+        if is_void(reply) {
+            return "a refusal, because the command cannot be decoded or stored".into();
+        }
+        if is_unencodable(reply) {
+            return "a reply that cannot be encoded".into();
+        }
+
+        let body = reply.get(1..).unwrap_or_default();
+        let text = self.reply_form.and_then(|form| form().show(body));
+        let text = text.unwrap_or_else(|| format!("the bytes {}", hex::encode(body)));
+        match text.char_indices().nth(SHOWN_CHARACTERS) {
+            Some((end, _)) => format!("{}...", &text[..end]),
+            None => text,
+        }
+    }
+}
+
+fn is_unencodable(reply: &[u8]) -> bool {
+    TypedReply::<()>::Unencodable.encode() == reply
 }
 
 impl fmt::Debug for TypedSupport {

@@ -8,7 +8,7 @@ use raft_core::membership::{NodeId, Role};
 use raft_core::{Config, Position, ReadLevel};
 use telegraph_test_support::until;
 
-use super::harness::{Cluster, TIMEOUT, metric, purged, stays};
+use super::harness::{Cluster, TIMEOUT, metric, purged, stays, steady};
 
 fn settings(config: &mut Config) {
     config.keep_entries = 0;
@@ -63,6 +63,28 @@ async fn a_leader_that_differs_is_fenced_in_place_of_its_followers_and_hands_ove
     let reply = cluster.propose_once(one, "next").await.reply;
     assert_eq!(reply, "2");
     assert_ne!(cluster.leader().await, wrong);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_replacement_of_a_fenced_member_gets_a_state_that_the_log_does_not_lead_to() {
+    let mut cluster = Cluster::formed(steady).await;
+    let wrong = cluster.follower().await;
+    (1..=3).for_each(|id| damage(&cluster, id, 1));
+    let sound = fence(&cluster, wrong).await;
+    assert!(sound.iter().all(|id| cluster.node(*id).status().snapshot.is_none()));
+
+    cluster.halt(wrong).await;
+    cluster.start(wrong).await;
+    let reason = cluster.node(wrong).fence_reason().unwrap();
+    assert!(reason.starts_with("its replies to the entries") && !reason.contains("state"));
+    let last = cluster.insist(sound[0], "last").await;
+    until("replication", async || cluster.kept(wrong).contains(&last)).await;
+
+    let leader = cluster.node(cluster.leader().await);
+    leader.add_learner(cluster.newcomer(4).await, TIMEOUT).await.unwrap();
+    until("the new member", async || cluster.kept(4).contains(&last)).await;
+    assert_eq!(cluster.kept(4).count("nobody's"), 1);
+    assert!(sound.iter().all(|id| purged(&cluster, *id) == 0));
 }
 
 /// Has a member write a snapshot, and waits until it has purged its log.

@@ -121,6 +121,7 @@ async fn as_many_fresh_nodes_as_are_expected_wait_for_a_cluster_they_saw_once() 
     // with data.
     let (away, found) = (fleet.data_dir(1), fleet.data_dir(1).with_file_name("found"));
     fs::rename(&away, &found).unwrap();
+    let store = fleet.places[1].kept.with(std::mem::take);
     fleet.wipe(0);
     fleet.start_each([2, 0, 1, 3]).await;
     let waits = |words: &'static str| {
@@ -162,6 +163,7 @@ async fn as_many_fresh_nodes_as_are_expected_wait_for_a_cluster_they_saw_once() 
     fleet.halt(1).await;
     fs::remove_dir_all(&away).unwrap();
     fs::rename(&found, &away).unwrap();
+    fleet.places[1].kept.with(|held| *held = store);
     fleet.start(1).await;
     fleet.leader().await;
     assert_eq!(fleet.cluster_ids().into_iter().collect::<Vec<_>>(), [cluster]);

@@ -16,7 +16,6 @@ mod change;
 mod checksum;
 mod compare;
 mod description;
-#[cfg(feature = "json")]
 mod json;
 pub(crate) mod layout;
 mod payload;

@@ -7,9 +7,11 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use futures_util::StreamExt as _;
 use raft_core::Position;
+use raft_core::offline::backup::verify_backup;
 use raft_core::offline::contents::BackupContents;
 use raft_core_ops::admin::query::{ANSWER_TIMEOUT, LocalNode, refusal};
 use raft_core_ops::backup::catalogue::Content;
+use raft_core_ops::cli::output::warning;
 use raft_core_ops::cli::signals::Signals;
 use raft_core_ops::program::Program;
 use telegraph_proto::admin::inspection_service_client::InspectionServiceClient;
@@ -54,6 +56,9 @@ struct Source {
 impl LogArgs {
     pub(super) async fn run(self, application: &dyn Application) -> anyhow::Result<()> {
         let LogArgs { after, proposed, source } = self;
+        if source.backup.as_deref().is_some_and(is_only_image) {
+            warning("this backup has a state and no commands; `backup --with-log` includes them");
+        }
         let Some(file) = source.backup.as_deref().filter(|_| proposed) else {
             return source.show(application, Subject::Log { after }).await;
         };
@@ -109,6 +114,10 @@ async fn show_backup(
         shown = Box::pin(showing) => shown,
         () = signals.stop() => bail!("the command was interrupted, so its output is incomplete"),
     }
+}
+
+fn is_only_image(file: &Path) -> bool {
+    verify_backup(file).is_ok_and(|backup| backup.entries == 0)
 }
 
 fn check_types(application: &dyn Application, file: &Path) -> anyhow::Result<()> {

@@ -25,9 +25,10 @@ async fn a_node_that_has_lost_a_row_serves_nobody_until_it_is_rebuilt_or_overrid
     assert_eq!(fs::read_dir(site.path("backups")).unwrap().count(), 0);
     site.ends("health --data-dir n2", 3, "empty data directory");
     let doctor = format!("doctor {}", site.flags(0, 3));
-    until("the doctor's finding", async || {
-        matches!(site.run(&doctor), (1, text) if text.contains("differs from a majority's"))
-    })
+    until(
+        "the doctor's finding",
+        async || matches!(site.run(&doctor), (1, text) if text.contains("its state after the")),
+    )
     .await;
     site.ends("backup file --data-dir n2", 0, "not to restore it");
     site.ends("backups file", 0, "FENCED");

@@ -35,7 +35,10 @@ async fn log_and_dump_show_a_node_a_backup_and_the_state_before_a_command() {
         let second = node.add("b").await;
         let third = node.add("c").await;
         node.add("c").await;
-        site.ok("backup whole --data-dir n0");
+        site.ends("backup whole --with-log --data-dir n0", 0, "the last snapshot and the log");
+        site.ends("backup image --json --data-dir n0", 0, r#""entries":0"#);
+        site.ends("log --backup image", 0, "--with-log");
+        assert_eq!(lines(&site, "dump --backup image"), state(&["a", "b", "c"]));
         assert_eq!(lines(&site, "log --data-dir n0").len(), 3);
         assert_eq!(commands(&site, "log --backup whole"), json!([{"Add": "b"}, {"Add": "c"}]));
         for source in ["--data-dir n0", "--backup whole"] {

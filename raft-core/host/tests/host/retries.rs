@@ -52,7 +52,7 @@ async fn the_hash_in_the_log_is_that_of_the_documented_form() {
     let site = Site::new("memory");
     let node = site.start(0, 1, "").ready().await;
     patiently(node.keyed("key", r#"{"Tag": {"x": [1.50, "\u000a\/"], "from": "::1"}}"#)).await;
-    site.ok("backup file --data-dir n0");
+    site.ok("backup file --with-log --data-dir n0");
     let canonical = r#"{"Tag":{"from":"::1","x":[1.50,"\n/"]}}"#;
     let hash = raft_core::command::KeyedRequest::new("any", canonical).hash.to_le_bytes();
     assert!(fs::read(site.path("file")).unwrap().windows(8).any(|bytes| bytes == hash));

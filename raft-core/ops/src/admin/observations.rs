@@ -28,6 +28,7 @@ pub fn of(node: &Node, program: Program) -> Vec<Check> {
         timers(node),
         rollback(node),
         versions(node),
+        fence(node, program),
     ];
     single.into_iter().flatten().chain(alarms(node.storage_health(), program)).collect()
 }
@@ -120,6 +121,16 @@ fn versions(node: &Node) -> Option<Check> {
     (!older.is_empty()).then(|| Check { name: "version".into(), is_met: false, detail })
 }
 
+fn fence(node: &Node, Program { name, noun, .. }: Program) -> Option<Check> {
+    let detail = format!(
+        "{}. Usual causes are a changed `apply` and the order of a HashMap. The majority may be \
+         wrong, so keep this data directory, and start the {noun} with an empty one. If a rollback \
+         is still possible, first end it with `{name} backup FILE --snapshot` at the leader",
+        node.fence_reason()?
+    );
+    Some(Check { name: FENCE.into(), is_met: false, detail })
+}
+
 fn alarms(health: StorageHealth, Program { name, noun, .. }: Program) -> Vec<Check> {
     let mut raised = Vec::new();
     let mut raise = |name: &str, detail: &str| {
@@ -136,9 +147,7 @@ fn alarms(health: StorageHealth, Program { name, noun, .. }: Program) -> Vec<Che
     if health.refuses_proposals {
         raise("disk", &format!("changes are refused until most {noun}s have space"));
     }
-    if health.is_fenced {
-        raise(FENCE, "its data differs from a majority's: start it with an empty data directory");
-    } else if health.replica_differs {
+    if health.replica_differs && !health.is_fenced {
         let detail = format!(
             "differs from the leader's. Rebuild a {noun} that is fenced. If none is, no majority \
              has agreed: back up every {noun}, and see Diverged replicas in the operations guide"

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::backup::encryption::Recipients;
 use crate::backup::inventory::{BackupName, Inventory, marks};
 use crate::backup::location::is_backup;
-use crate::backup::schedule::{BackupSchedule, Notice, READ_TIMEOUT, RETRY_PAUSE, renew_snapshot};
+use crate::backup::schedule::{BackupSchedule, Notice, RETRY_PAUSE, begin};
 use crate::backup::store::{Store, is_url};
 use crate::clock::unix_ms;
 
@@ -33,7 +33,6 @@ pub(super) struct Archive {
     /// Its `directory` may be a URL.
     pub(super) schedule: BackupSchedule,
     recipients: Recipients,
-    started_unix_ms: u64,
     findings: Mutex<Findings>,
 }
 
@@ -53,7 +52,7 @@ pub(super) struct Findings {
 
 impl Archive {
     pub(super) fn new(schedule: BackupSchedule, recipients: Recipients) -> Archive {
-        Archive { schedule, recipients, started_unix_ms: unix_ms(), findings: Mutex::default() }
+        Archive { schedule, recipients, findings: Mutex::default() }
     }
 
     pub(super) fn findings(&self) -> MutexGuard<'_, Findings> {
@@ -153,11 +152,10 @@ impl Archive {
         node: &Node,
         report: Report<'_>,
     ) -> Result<()> {
-        let backup = node.begin_backup(READ_TIMEOUT).await?;
-        // An outdated or fenced replica must not displace good backups.
-        if let Some(why) = backup.unconfirmed() {
-            bail!("no current backup can be made: {why}");
-        }
+        let backup = match begin(node).await {
+            Ok(backup) => backup,
+            Err(why) => bail!("no current backup can be made: {why}"),
+        };
         // Only now are the members current, so two nodes that begin a history give it one id.
         let marks = marks(node);
         let history = inventory.history_of(&marks).or(marks.first().map(String::as_str));
@@ -180,10 +178,10 @@ impl Archive {
         let storing = store.put(&file, backup.estimated_bytes(), move |to| {
             recipients.encrypt(to, |to| Ok(backup.write_to(to)?))
         });
-        let made = storing.await?;
+        storing.await?;
         self.findings().served_period = Some(name.time_unix_ms / self.period_ms());
         report(Notice::Made { path: &self.schedule.directory.join(file), last: name.last });
-        renew_snapshot(node, &made, self.started_unix_ms).await.map_err(anyhow::Error::msg)
+        Ok(())
     }
 
     /// Deletes what newer, complete backups have replaced. Those of `period` stay in any case.

@@ -32,16 +32,25 @@ pub const BACKED_UP: &str = "admin.backed-up";
 /// What the operator wants a backup to hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {
-    /// The last snapshot, and the log after it.
+    /// A fresh image of the state, where that is possible.
     Usual,
+    /// The last snapshot, and the log after it.
+    WithLog,
     /// The same, and the node must be stopped.
     WholeLog,
     /// Only a snapshot that the running node writes for it.
     NewSnapshot,
 }
 
-/// Backs up a node. Of a stopped one, the whole log is taken. A running one sends its last snapshot
-/// and its log, at most `limit` bytes a second, and `progress` gets the copied and the total bytes.
+/// A finished backup.
+pub(crate) struct Made {
+    pub(crate) summary: BackupSummary,
+    /// Why it has the last snapshot and the log, if that is known and was not asked for.
+    pub(crate) why_no_image: Option<String>,
+}
+
+/// Backs up a node. Of a stopped one, the whole log is taken. A running one sends at most `limit`
+/// bytes a second, and `progress` gets the copied and the total bytes.
 /// If the node refuses, the error is its `tonic::Status`.
 pub(crate) async fn back_up(
     program: Program,
@@ -51,7 +60,7 @@ pub(crate) async fn back_up(
     limit: Option<u64>,
     mut progress: impl FnMut(u64, u64) + Send + 'static,
     warn: fn(&str),
-) -> anyhow::Result<BackupSummary> {
+) -> anyhow::Result<Made> {
     let noun = program.noun;
     let node = match channel(&data_dir, program).await {
         Ok(_) if extent == Extent::WholeLog => anyhow::bail!(
@@ -63,10 +72,13 @@ pub(crate) async fn back_up(
         Err(_) if extent == Extent::NewSnapshot => {
             anyhow::bail!("--snapshot needs a running {noun}; start it, or omit the flag")
         }
-        Err(_) => return spawn_blocking(move || back_up_stopped(&data_dir, &to, None)).await?,
+        Err(_) => {
+            let summary = spawn_blocking(move || back_up_stopped(&data_dir, &to, None)).await??;
+            return Ok(Made { summary, why_no_image: Some(format!("the {noun} is stopped")) });
+        }
     };
     to.check()?;
-    let Begun { source, warning, audit_id } =
+    let Begun { source, warning, why_no_image, audit_id } =
         Box::pin(begin(node.clone(), program, extent, to.is_plain_file())).await?;
     warning.iter().for_each(|text| warn(text));
     let began = Instant::now();
@@ -103,13 +115,14 @@ pub(crate) async fn back_up(
             warn(&format!("the {noun}'s audit log may lack the outcome of this backup: {why}"));
         }
     }
-    copied
+    Ok(Made { summary: copied?, why_no_image })
 }
 
 /// A backup that a running node has begun.
 struct Begun {
     source: Source,
     warning: Option<String>,
+    why_no_image: Option<String>,
     /// Present if the node wants to know the outcome.
     audit_id: Option<String>,
 }
@@ -136,13 +149,14 @@ async fn begin(
         AdminServiceClient::new(node.clone()).take_snapshot(TakeSnapshotRequest {}).await?;
     }
     if extent != Extent::NewSnapshot || !is_plain_file {
-        match BackupStreamServiceClient::new(node.clone()).read_backup(ReadBackupRequest {}).await {
+        let request = ReadBackupRequest { wants_image: extent == Extent::Usual };
+        match BackupStreamServiceClient::new(node.clone()).read_backup(request).await {
             Ok(reply) => {
                 let mut chunks = Box::new(reply.into_inner());
-                let BackupChunk { estimated_bytes, warning, audit_id, .. } =
+                let BackupChunk { estimated_bytes, warning, why_no_image, audit_id, .. } =
                     chunks.message().await?.unwrap_or_default();
                 let source = Source::Stream { chunks, estimated_bytes };
-                return Ok(Begun { source, warning, audit_id });
+                return Ok(Begun { source, warning, why_no_image, audit_id });
             }
             // The node is older than 0.1.2.
             Err(status) if status.code() == Code::Unimplemented && is_plain_file => {}
@@ -151,7 +165,12 @@ async fn begin(
     }
     let (taken, audit_id) = take_snapshot(node).await?;
     let warning = (!taken.is_current).then(|| without_leader(program));
-    Ok(Begun { source: Source::Snapshot { term: taken.term }, warning, audit_id })
+    Ok(Begun {
+        source: Source::Snapshot { term: taken.term },
+        warning,
+        why_no_image: None,
+        audit_id,
+    })
 }
 
 /// Has the node take a snapshot. Also returns an id, if the node wants to know the outcome.

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
-use raft_core::offline::backup::{BackupSummary, verify_backup};
+use raft_core::error::ReadError;
+use raft_core::offline::backup::verify_backup;
+use raft_core::offline::pending::PendingBackup;
 use raft_core::{Node, Position};
 use raft_core_disk::{Disk as _, RealDisk, Replacement};
 use tokio::task::spawn_blocking;
@@ -29,11 +31,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 /// Maximum time to wait until this node knows everything that was acknowledged. That takes
 /// two round trips, of at most 2 s each.
-pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Age at which a manager's snapshot is renewed: a week. Deleted accounts stay in every backup
-/// until the next snapshot, which a quiet cluster would not write for months.
-const SNAPSHOT_AGE_MS: u64 = 7 * 24 * 3600 * 1000;
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Pause before a failed backup is tried again.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(60);
@@ -82,7 +80,6 @@ pub enum Notice<'a> {
 #[derive(Clone)]
 struct Owner {
     prefix: String,
-    started_unix_ms: u64,
     report: Arc<dyn Fn(Notice<'_>) + Send + Sync>,
 }
 
@@ -102,11 +99,7 @@ pub async fn run(
     name: &str,
     report: impl Fn(Notice<'_>) + Send + Sync + 'static,
 ) {
-    let owner = Owner {
-        started_unix_ms: clock::unix_ms(),
-        prefix: format!("{name}-"),
-        report: Arc::new(report),
-    };
+    let owner = Owner { prefix: format!("{name}-"), report: Arc::new(report) };
     let (mut is_reported, mut status) = (false, node.watch_status());
     // A node that belongs to no cluster yet has nothing to save.
     if status.wait_for(|status| status.applied.index > 0).await.is_err() {
@@ -163,11 +156,7 @@ async fn make_if_due(
             return Ok(rest);
         }
     }
-    let backup = node.begin_backup(READ_TIMEOUT).await.map_err(|error| error.to_string())?;
-    // An outdated or fenced replica must not displace good backups.
-    if let Some(why) = backup.unconfirmed() {
-        return Err(why.to_string());
-    }
+    let backup = begin(node).await?;
     let time = clock::utc(clock::unix_ms()).format("%Y%m%dT%H%M%S").to_string();
     let path = schedule.directory.join(format!("{}{time}Z{}", owner.prefix, EXTENSION));
     let made = backup.save(&path).await.map_err(|error| error.to_string())?;
@@ -177,23 +166,26 @@ async fn make_if_due(
     for (old, _) in existing.iter().take(surplus) {
         fs::remove_file(old).map_err(|error| format!("{}: {error}", old.display()))?;
     }
-    renew_snapshot(node, &made, owner.started_unix_ms).await?;
     Ok(schedule.every)
 }
 
-/// Takes a snapshot if the one in a new backup is too old.
-pub(super) async fn renew_snapshot(
-    node: &Node,
-    made: &BackupSummary,
-    started_unix_ms: u64,
-) -> Result<(), String> {
-    // The snapshot of a typed service could end its rollback.
-    let since_ms = made.snapshot.as_ref().map_or(started_unix_ms, |snapshot| snapshot.time_unix_ms);
-    let is_old = made.time_unix_ms.saturating_sub(since_ms) > SNAPSHOT_AGE_MS;
-    if is_old && node.stored_versions().is_none() {
-        node.take_snapshot().await.map_err(|error| error.to_string())?;
+/// Begins a scheduled backup. An outdated or fenced replica must not displace good ones.
+pub(super) async fn begin(node: &Node) -> Result<PendingBackup, String> {
+    if node.is_fenced() {
+        return Err(ReadError::Fenced.to_string());
     }
-    Ok(())
+    let backup = Box::pin(node.begin_fresh_backup(READ_TIMEOUT)).await;
+    let backup = backup.map_err(|error| error.to_string())?;
+    if let Some(why) = backup.unconfirmed() {
+        return Err(why.to_string());
+    }
+    if let Some(why) = backup.why_no_image() {
+        tracing::warn!(
+            why,
+            "this backup has the last snapshot and the log, which a restore applies again"
+        );
+    }
+    Ok(backup)
 }
 
 /// Returns the backups in a directory with their times, oldest first. Those from the future come

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use raft_core::Node;
 use raft_core::error::ReadError;
-use telegraph_proto::admin::BackupChunk;
+use telegraph_proto::admin::{BackupChunk, ReadBackupRequest};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
@@ -26,15 +26,22 @@ pub type Chunks = BoxStream<'static, Result<BackupChunk, Status>>;
 pub async fn send(
     node: &Node,
     program: Program,
+    request: ReadBackupRequest,
     timeout: Duration,
     audit_id: Option<String>,
 ) -> Result<Chunks, Status> {
-    let backup = Box::pin(node.begin_backup(timeout)).await.map_err(refused)?;
+    let backup = if request.wants_image {
+        Box::pin(node.begin_fresh_backup(timeout)).await
+    } else {
+        Box::pin(node.begin_backup(timeout)).await
+    };
+    let backup = backup.map_err(refused)?;
+    let why_no_image = backup.why_no_image().map(String::from);
     // The head of the backup tells of a fence.
     let unconfirmed = backup.unconfirmed().filter(|why| !matches!(why, ReadError::Fenced));
     let warning = unconfirmed.map(|_| without_leader(program));
     let estimated_bytes = backup.estimated_bytes();
-    let first = BackupChunk { data: Vec::new(), estimated_bytes, warning, audit_id };
+    let first = BackupChunk { data: Vec::new(), estimated_bytes, warning, audit_id, why_no_image };
     // One chunk is prepared while the last is sent.
     let (chunks, outbox) = mpsc::channel(1);
     spawn_blocking(move || {

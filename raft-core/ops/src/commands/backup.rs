@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::admin::query::refusal;
 use crate::backup::encryption::Recipients;
 use crate::backup::output::Output;
-use crate::backup::request::{Extent, back_up, back_up_stopped};
+use crate::backup::request::{Extent, Made, back_up, back_up_stopped};
 use crate::backup::store::is_url;
 use crate::cli::output::{result, warning};
 use crate::commands::particulars::{Particulars, Target};
@@ -41,10 +41,14 @@ pub struct BackupArgs<T: Target> {
     /// Of a stopped member, leave out the entry at this position and all later ones.
     #[arg(long, value_name = "POSITION", conflicts_with = "whole_log")]
     before: Option<Position>,
-    /// Have the running member write a new snapshot, and copy only that. Such a backup has no
-    /// deleted data, but the snapshot can end a rollback.
+    /// Have the running member write a new snapshot, and copy only that. The snapshot can end a
+    /// rollback.
     #[arg(long, conflicts_with_all = ["whole_log", "before"])]
     snapshot: bool,
+    /// Copy the last snapshot and the log, instead of a fresh image of the state. Such a backup
+    /// shows its commands, and can hold deleted data.
+    #[arg(long, conflicts_with = "snapshot")]
+    with_log: bool,
 }
 
 /// Number of bytes: `500k`, `20M`, `1G`.
@@ -63,7 +67,8 @@ impl FromStr for BytesFlag {
 impl<T: Target> BackupArgs<T> {
     pub(super) async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
         let &Particulars { program, warn_of_backup, .. } = of;
-        let Self { file, backup_recipients, target, limit, whole_log, before, snapshot } = self;
+        let Self { file, backup_recipients, target, limit, whole_log, before, snapshot, with_log } =
+            self;
         ensure!(!is_url(&file), "only `serve --backup-url` uploads; name a file, or - for a pipe");
         let is_given = backup_recipients.iter().any(|it| !it.trim().is_empty());
         let keys = if is_given { backup_recipients } else { target.recipients()? };
@@ -74,12 +79,13 @@ impl<T: Target> BackupArgs<T> {
         let extent = match (whole_log, snapshot) {
             (true, _) => Extent::WholeLog,
             (_, true) => Extent::NewSnapshot,
+            _ if with_log => Extent::WithLog,
             _ => Extent::Usual,
         };
         let from = target.data_dir()?;
         let limit = limit.map(|BytesFlag(bytes)| bytes);
-        let made = match before {
-            Some(_) => back_up_stopped(&from, &to, before)?,
+        let Made { summary: made, why_no_image } = match before {
+            Some(_) => Made { summary: back_up_stopped(&from, &to, before)?, why_no_image: None },
             None => back_up(program, from, to.clone(), extent, limit, progress_bar(), warn)
                 .await
                 .map_err(|error| match error.downcast::<tonic::Status>() {
@@ -90,8 +96,16 @@ impl<T: Target> BackupArgs<T> {
         if made.is_fenced {
             warn("this replica is fenced: keep the backup to find the cause, not to restore it");
         }
-        let json = describe(&to.file, &made);
-        let note = if to.recipients.is_empty() { "" } else { " It is encrypted." };
+        let mut json = describe(&to.file, &made);
+        json["entries"] = made.entries.into();
+        json["why_no_image"] = why_no_image.clone().into();
+        let mut note =
+            String::from(if to.recipients.is_empty() { "" } else { " It is encrypted." });
+        if let Some(why) = why_no_image {
+            note += &format!(" It has the last snapshot and the log, because {why}.");
+        } else if made.entries > 0 {
+            note += " It has the last snapshot and the log.";
+        }
         let text = |name: &str| format!("Wrote {name} with the state up to {}.{note}", made.last);
         if to.is_standard() {
             let said = if target.wants_json() { json.to_string() } else { text("a backup") };

@@ -11,6 +11,7 @@ use raft_core::state_machine::{Entry, OnDiskStateMachine};
 use raft_core::{Node, NodeBuilder, Position, StateMachine, TypedNode};
 use raft_core_redb::{MachineError, RedbMachine, RedbNode, Store};
 use serde::Serialize;
+use telegraph_test_support::retry;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -83,6 +84,22 @@ impl Trio {
         let builder = Node::builder(nth as u64 + 1).data_dir(self.directory(nth));
         let builder = builder.members((1..).zip(addresses).map(|(id, at)| Member::new(id, at)));
         builder.listener(self.sockets[nth].try_clone().unwrap()).allow_plaintext()
+    }
+
+    pub(super) fn member(&self, nth: usize) -> Member {
+        Member::new(nth as u64 + 1, self.sockets[nth].local_addr().unwrap().to_string())
+    }
+
+    /// Returns the first member as a cluster of one, which the others can join.
+    pub(super) fn founder(&self) -> NodeBuilder {
+        self.builder(0).configure(|config| config.members.truncate(1))
+    }
+
+    /// Adds a learner to such a cluster, and returns its builder.
+    pub(super) async fn joiner(&self, nth: usize, leader: &Node) -> NodeBuilder {
+        let adding = retry(&["is under way"], || leader.add_learner(self.member(nth), TIMEOUT));
+        adding.await.unwrap();
+        self.builder(nth).cluster_id(leader.cluster_id())
     }
 
     pub(super) async fn form<M: RedbMachine>(&self) -> Vec<RedbNode<M>> {

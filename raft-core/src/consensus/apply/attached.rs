@@ -100,6 +100,22 @@ where
         self.machine.reset()
     }
 
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        self.machine.holds_data()
+    }
+
+    fn unusable_records(&self) -> Option<Vec<(Vec<u8>, Vec<u8>)>> {
+        self.machine.unusable_records()
+    }
+
+    fn begin_trial(&mut self) -> Result<(), MachineError> {
+        self.machine.begin_trial()
+    }
+
+    fn pass_trial(&mut self) -> Result<(), MachineError> {
+        self.machine.pass_trial()
+    }
+
     fn answer_query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
         self.machine.answer_query(query)
     }

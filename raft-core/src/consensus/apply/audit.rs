@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use raft_core_types::member::NodeId;
-use telegraph_proto::raft::{AuditReport, AuditRequest, AuditWindow};
+use telegraph_proto::raft::{AuditFinding, AuditReport, AuditRequest, AuditWindow};
 
 use crate::consensus::apply::history::History;
 use crate::identity::fence::Fence;
@@ -45,8 +45,8 @@ struct Round {
     steps: u32,
     /// Reports about `window`.
     reports: BTreeMap<NodeId, Ballot>,
-    /// The epochs of outvoted members, until these confirm their fence or begin another epoch.
-    outvoted: BTreeMap<NodeId, u64>,
+    /// Outvoted members, until they confirm their fence or begin another epoch.
+    outvoted: BTreeMap<NodeId, Verdict>,
     /// Members that are to lift their fence, until they confirm it.
     pardoned: BTreeSet<NodeId>,
     /// Whether voters have differed in this term without a majority. Only a verdict ends that,
@@ -62,13 +62,19 @@ struct Ballot {
     is_fenced: bool,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Verdict {
+    epoch: u64,
+    finding: AuditFinding,
+}
+
 impl Audit {
     /// Handles the request of a leader.
     pub(crate) fn receive(&self, request: AuditRequest, history: &History, fence: &Fence) {
         if request.lifts_fence {
-            fence.set(false);
+            fence.lift();
         } else if request.fenced_epoch == Some(history.digest().epoch) {
-            fence.set(true);
+            fence.raise(explain(request.finding.unwrap_or_default()));
         }
         if request.window.is_some() {
             *lock(&self.member) = Asked { window: request.window, ..Asked::default() };
@@ -95,7 +101,8 @@ impl Audit {
         let round = lock(&self.leader);
         let request = AuditRequest {
             window: round.window.filter(|_| !round.reports.contains_key(&member)),
-            fenced_epoch: round.outvoted.get(&member).copied(),
+            fenced_epoch: round.outvoted.get(&member).map(|it| it.epoch),
+            finding: round.outvoted.get(&member).map(|it| it.finding),
             lifts_fence: round.pardoned.contains(&member),
         };
         (round.term == term && request != AuditRequest::default()).then_some(request)
@@ -106,7 +113,7 @@ impl Audit {
         let mut round = lock(&self.leader);
         if let Some(report) = report.filter(|report| report.window == round.window) {
             round.reports.insert(member, Ballot { report, is_fenced });
-            round.outvoted.retain(|id, epoch| *id != member || *epoch == report.epoch);
+            round.outvoted.retain(|id, it| *id != member || it.epoch == report.epoch);
         }
         round.reports.entry(member).and_modify(|ballot| ballot.is_fenced = is_fenced);
         if is_fenced {
@@ -182,11 +189,30 @@ impl Round {
         };
         for (id, Ballot { report, is_fenced }) in &self.reports {
             if !is_fenced && differ(report, agreed) {
-                self.outvoted.insert(*id, report.epoch);
+                let finding = AuditFinding {
+                    window: report.window,
+                    replies_differ: report.replies != agreed.replies,
+                    state_differs: report.state != agreed.state,
+                };
+                self.outvoted.insert(*id, Verdict { epoch: report.epoch, finding });
                 self.is_disputed = false;
             }
         }
     }
+}
+
+fn explain(finding: AuditFinding) -> String {
+    let Some(AuditWindow { since, upto }) = finding.window else {
+        return "its replies or its state differed from a majority's".into();
+    };
+    let replies = format!("replies to the entries {} to {upto}", since.saturating_add(1));
+    let what = match (finding.replies_differ, finding.state_differs) {
+        (true, true) => format!("{replies}, and its state after them,"),
+        (true, false) => replies,
+        (false, true) => format!("state after the entry {upto}"),
+        (false, false) => format!("commands up to the entry {upto}"),
+    };
+    format!("its {what} differed from a majority's")
 }
 
 fn differ(one: &AuditReport, other: &AuditReport) -> bool {

@@ -202,13 +202,14 @@ impl History {
         }
         kept.window_ends = [window.since, window.upto].map(|index| kept.sums_at(index));
         let mut report =
-            AuditReport { window: Some(window), epoch: kept.epoch, kind: 0, checksum: 0 };
+            AuditReport { window: Some(window), epoch: kept.epoch, ..AuditReport::default() };
         if let [Some(first), Some(last)] = kept.window_ends
             && self.program != 0
         {
             let commands = last.commands.wrapping_sub(if kept.whole { 0 } else { first.commands });
-            let sums =
-                [commands, last.replies.wrapping_sub(first.replies), last.state.unwrap_or(0)];
+            report.replies = last.replies.wrapping_sub(first.replies);
+            report.state = last.state.unwrap_or(0);
+            let sums = [commands, report.replies, report.state];
             report.checksum = crc32c::crc32c(sums.map(u64::to_be_bytes).as_flattened());
             let known = u64::from(kept.whole) << 1 | u64::from(last.state.is_some());
             report.kind = u64::from(self.program) << 2 | known;

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
+use raft_core_types::schema::Schema;
 use tokio::sync::watch;
 
 use crate::consensus::apply::audit::Audit;
@@ -20,6 +21,7 @@ use crate::consensus::apply::term_gaps::TermGaps;
 use crate::consensus::apply::volume::Volume;
 use crate::consensus::types::{LogId, position};
 use crate::storage::replies::{ReplyPage, ReplyStore};
+use crate::storage::snapshot::file::SnapshotFile;
 use crate::telemetry::observer::Observer;
 
 /// Progress of the applier, shared with other tasks.
@@ -44,6 +46,8 @@ pub(crate) struct Progress {
     pub(crate) term_gaps: watch::Sender<TermGaps>,
     /// Highest applied command version.
     version: AtomicU32,
+    /// Index up to which a replay may not lead to this state (`replication/seed.rs`).
+    distrusted: AtomicU64,
     /// Commands in the log that were skipped, as far as known.
     skipped: Mutex<Skipped>,
     /// Checksums of the applied commands, which reveal replicas that differ.
@@ -71,6 +75,7 @@ impl Progress {
             has_new_rules: AtomicBool::new(false),
             term_gaps: watch::Sender::default(),
             version: AtomicU32::new(0),
+            distrusted: AtomicU64::new(0),
             skipped: Mutex::default(),
             history,
             replies: Replies::default(),
@@ -135,6 +140,22 @@ impl Progress {
     /// Returns the highest applied command version. It is updated before `applied`.
     pub(crate) fn version(&self) -> u32 {
         self.version.load(Ordering::Acquire)
+    }
+
+    /// Returns whether neither a command nor the snapshot has needed this version yet.
+    pub(crate) fn is_rollback_open(&self, version: u32, newest: Option<&SnapshotFile>) -> bool {
+        let written = newest.and_then(|file| Schema::parse(&file.meta.schema));
+        version > self.version().max(written.map_or(1, |schema| schema.version()))
+    }
+
+    /// Keeps new members from replaying the entries up to an index.
+    pub(crate) fn distrust_replay_upto(&self, index: u64) {
+        self.distrusted.fetch_max(index, Ordering::Relaxed);
+    }
+
+    /// Returns that index; 0 if they may replay all.
+    pub(crate) fn distrusted(&self) -> u64 {
+        self.distrusted.load(Ordering::Relaxed)
     }
 
     pub(super) fn show(&self, engine_state: &mut EngineState, observer: &Observer) {

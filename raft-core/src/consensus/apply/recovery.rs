@@ -8,6 +8,9 @@
 //! - name an entry that the log does not have, or has with another term: power was lost after the
 //!   entry was applied and before it was written, and it may never have been committed by others.
 //!
+//! It is also rebuilt if it has other members than the log, as after a restore. But a store that
+//! this directory cannot rebuild is never reset (`kept_store.rs`).
+//!
 //! A snapshot that a typed state cannot be decoded from is set aside if the log can replace it.
 //!
 //! openraft then applies the remaining entries up to the last one that it knows to be committed.
@@ -21,11 +24,13 @@ use raft_core_types::position::Position;
 use crate::consensus::apply::batch::NewerVersion;
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
 use crate::consensus::apply::follow::change;
+use crate::consensus::apply::kept_store::{Directory, KeptStore, UNRELATED, UNREPLICATED};
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::snapshot_build::blocking;
 use crate::consensus::apply::{records_of, restore};
-use crate::consensus::types::{LogId, log_id, position};
-use crate::error::{SchemaChange, StartError};
+use crate::consensus::types::{LogId, Membership, Payload, log_id, position};
+use crate::consensus::wire::decode_entry;
+use crate::error::{ChangedReply, SchemaChange, StartError};
 use crate::runtime::fatal_error::Cause;
 use crate::state_machine::MachineError;
 use crate::storage::snapshot::directory::SnapshotDir;
@@ -45,6 +50,8 @@ pub(crate) struct Recovered {
     pub(crate) rebuilt: bool,
     /// Whether snapshots wait for the log to grow.
     pub(crate) is_paced: bool,
+    /// Present if the machine has a state beside an empty directory. `engine_state` is then empty.
+    pub(crate) kept: Option<KeptStore>,
 }
 
 /// Works like [`recover`] with the newest usable snapshot, and returns that too.
@@ -53,6 +60,7 @@ pub(crate) async fn recover_from(
     machine: &Machine,
     log: &Arc<dyn LogStore>,
     readable: u32,
+    data: Directory<'_>,
     observer: &Observer,
 ) -> Result<(Recovered, Option<SnapshotFile>), StartError> {
     let of_files = |source| StartError::Io { path: snapshots.path().to_owned(), source };
@@ -60,7 +68,7 @@ pub(crate) async fn recover_from(
         let directory = snapshots.clone();
         let newest = blocking(move || directory.newest()).await.map_err(of_files)?;
         let (error, file) =
-            match (recover(machine, &**log, newest.as_ref(), readable).await, newest) {
+            match (recover(machine, &**log, newest.as_ref(), readable, Some(data)).await, newest) {
                 (Err(StartError::Machine(error)), Some(file)) => (error, file),
                 (recovered, newest) => return Ok((recovered?, newest)),
             };
@@ -111,26 +119,50 @@ fn is_replayable(
 /// Brings the state machine in line with the log. Fails if neither the machine nor a snapshot
 /// reaches the first entry in the log; then only another member can provide the state. Also fails
 /// if the state contains commands of a version above `readable`. Nothing is changed then.
+/// Only tests have no `data`.
 pub(crate) async fn recover(
     machine: &Machine,
     log: &dyn LogStore,
     newest: Option<&SnapshotFile>,
     readable: u32,
+    data: Option<Directory<'_>>,
 ) -> Result<Recovered, StartError> {
     let records = machine.run(|machine| machine.records()).await.map_err(stopped)??;
     let snapshot = newest.map(records_of).transpose().map_err(damaged)?.unwrap_or_default();
     let kind = machine.run(|machine| (machine.is_volatile(), machine.paces_snapshots()));
     let (is_volatile, is_paced) = kind.await.map_err(stopped)?;
-    let misfit = match EngineState::read(&records) {
+    let stored = EngineState::read(&records);
+    let unusable = machine.run(|machine| machine.unusable_records()).await.map_err(stopped)?;
+    let found = EngineRecords::read(unusable.as_ref().unwrap_or(&records)).unwrap_or_default();
+    let kept = KeptStore::of(&found);
+
+    if log.state().last.is_none() && newest.is_none() {
+        if kept.is_some() {
+            let engine_state = EngineState::default();
+            return Ok(Recovered { engine_state, rebuilt: true, is_paced, kept });
+        }
+        if stored.is_err() || machine.run(|it| it.holds_data()).await.map_err(stopped)?? {
+            return Err(StartError::ForeignStore(UNREPLICATED));
+        }
+    }
+
+    let misfit = match stored {
         Ok(engine_state) => match misfit(log, &engine_state.records, &snapshot).map_err(damaged)? {
             None => {
                 NewerVersion::check_state(&engine_state.records, readable).map_err(too_new)?;
-                return Ok(Recovered { engine_state, rebuilt: false, is_paced });
+                return Ok(Recovered { engine_state, rebuilt: false, is_paced, kept: None });
             }
             Some(why) => why,
         },
         Err(_) => "the state machine's records are corrupt",
     };
+    let term = log.state().last.map_or(0, |last| last.term);
+    if kept.zip(data).is_some_and(|(store, data)| store.is_foreign(data, term, &snapshot))
+        && has_same_members(log, &found, &snapshot).map_err(damaged)? != Some(true)
+    {
+        return Err(StartError::ForeignStore(UNRELATED));
+    }
+
     if is_volatile {
         tracing::info!("restoring the state machine from the snapshot and the log");
     } else {
@@ -148,15 +180,11 @@ pub(crate) async fn recover(
     }
     NewerVersion::check_state(&snapshot, readable).map_err(too_new)?;
     machine.run(|machine| machine.reset()).await.map_err(stopped)??;
-    let Some(file) = newest else {
-        return Ok(Recovered {
-            engine_state: EngineState::default(),
-            rebuilt: !is_volatile,
-            is_paced,
-        });
+    let engine_state = match newest {
+        Some(file) => restore(machine, file, snapshot).await.map_err(stopped)??,
+        None => EngineState::default(),
     };
-    let engine_state = restore(machine, file, snapshot).await.map_err(stopped)??;
-    Ok(Recovered { engine_state, rebuilt: !is_volatile, is_paced })
+    Ok(Recovered { engine_state, rebuilt: !is_volatile, is_paced, kept: None })
 }
 
 /// Returns the last entry that a state with these records contains.
@@ -176,6 +204,9 @@ pub(crate) fn not_started(error: &dyn std::error::Error, cause: Option<Cause>) -
     if let Some(error) = cause.as_ref().and_then(|it| it.downcast_ref::<MachineError>()) {
         return error.duplicate().into();
     }
+    if let Some(change) = cause.as_ref().and_then(|it| it.downcast_ref::<ChangedReply>()) {
+        return change.clone().into();
+    }
     match cause {
         Some(cause) if cause.is::<NewerVersion>() => StartError::TooNew(cause),
         _ => damaged(error.to_string()),
@@ -194,6 +225,9 @@ fn misfit(
         let used = state.purged.is_some() || state.committed.is_some();
         return Ok(used.then_some("the state machine is empty, but the log is not"));
     };
+    if has_same_members(log, machine, snapshot)? == Some(false) {
+        return Ok(Some("the state machine has other members than the log"));
+    }
     if snapshot.applied == Some(applied) {
         // This holds even if the log ends earlier: openraft purges it up to the snapshot when it
         // starts.
@@ -216,11 +250,38 @@ fn misfit(
     })
 }
 
+/// Returns whether the directory has the machine's membership, if it covers that position. A
+/// restore keeps all positions, so only the members tell a surviving store from the directory's
+/// own.
+fn has_same_members(
+    log: &dyn LogStore,
+    machine: &EngineRecords,
+    snapshot: &EngineRecords,
+) -> io::Result<Option<bool>> {
+    let Some(set_at) = *machine.membership.log_id() else { return Ok(None) };
+    // Further fields may have been dropped by an older release.
+    let members = |of: &Membership| {
+        Vec::from_iter(of.nodes().map(|(id, it)| (*id, it.address.clone(), it.incarnation.clone())))
+    };
+    let in_machine = members(machine.membership.membership());
+
+    if (Some(set_at)..=machine.applied).contains(&snapshot.applied) {
+        return Ok(Some(in_machine == members(snapshot.membership.membership())));
+    }
+    let Some(record) = log.read(set_at.index, set_at.index.saturating_add(1), 0)?.pop() else {
+        return Ok(None);
+    };
+    Ok(match decode_entry(record.payload).map_err(io::Error::other)?.payload {
+        Payload::Membership(logged) => Some(in_machine == members(&logged)),
+        _ => Some(false),
+    })
+}
+
 fn id_of(at: LogPosition) -> LogId {
     log_id(Position { term: at.term, index: at.index })
 }
 
-fn stopped(error: io::Error) -> StartError {
+pub(crate) fn stopped(error: io::Error) -> StartError {
     StartError::Machine(MachineError::new(error))
 }
 

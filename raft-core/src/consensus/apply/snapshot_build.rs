@@ -14,14 +14,14 @@ use crate::consensus::apply::engine_records::EngineState;
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::types::{Snapshot, SnapshotMeta, TypeConfig, position};
 use crate::consensus::wire::{
-    Malformed, read_log_id_option, read_stored, wire_log_id, wire_stored,
+    Malformed, read_log_id_option, read_position, read_stored, wire_log_id, wire_stored,
 };
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::fatal_error::FatalError;
-use crate::state_machine::MachineError;
+use crate::state_machine::{MachineError, SnapshotWriter};
 use crate::storage::replies::ReplyStore;
 use crate::storage::snapshot::directory::SnapshotDir;
-use crate::storage::snapshot::file::{SNAPSHOT_VERSION, SnapshotFile};
+use crate::storage::snapshot::file::{OpenSnapshot, SNAPSHOT_VERSION, SnapshotFile};
 use crate::storage::snapshot::offer::SnapshotOffers;
 use crate::storage::snapshot::partial::is_full;
 use crate::storage::snapshot::throttled_writer::ThrottledWriter;
@@ -48,36 +48,50 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuild {
     type SnapshotData = SnapshotFile;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let mut delayed = false;
         loop {
             match self.build().await {
                 Err(error) if is_full(&error) => {
                     // The node continues without the snapshot. The loop ends when the state machine
                     // has stopped.
-                    if !std::mem::replace(&mut delayed, true) {
+                    if !self.offers.is_delayed() {
+                        self.offers.set_delayed(true);
                         self.observer.events.emit(Event::SnapshotDelayed);
                     }
                     tokio::time::sleep(FULL_PAUSE).await;
                 }
-                built => return built,
+                built => {
+                    self.offers.set_delayed(false);
+                    return built;
+                }
             }
         }
     }
 }
 
 impl SnapshotBuild {
-    async fn build(&self) -> io::Result<Snapshot> {
-        let began = Instant::now();
-        let captured = self.machine.capture();
-        let (records, image) = captured.await?.map_err(|error| failed(&self.fatal_error, error))?;
-        // The commands in a snapshot are never applied again, so their replies must be durable.
-        if let Some(replies) = &self.replies {
-            replies.in_background(ReplyStore::sync).await;
-        }
+    /// Writes an image of at most `limit` bytes, which does not become the node's snapshot. No
+    /// failure of it stops the node.
+    pub(crate) async fn image(&self, limit: u64) -> Result<OpenSnapshot, MachineError> {
+        let (meta, body) = self.capture().await??;
+        let snapshots = self.snapshots.clone();
+        blocking(move || Ok(snapshots.build_unlisted(meta, limit, body))).await?
+    }
+
+    /// Captures the state. Returns its description, and the writer of its sessions and image.
+    async fn capture(
+        &self,
+    ) -> io::Result<Result<(proto::SnapshotMeta, SnapshotWriter), MachineError>> {
+        let (records, image) = match self.machine.capture().await? {
+            Ok(captured) => captured,
+            Err(error) => return Ok(Err(error)),
+        };
         // Decoding many sessions takes time, and entries are waiting for the machine's thread.
         let engine_state = blocking(move || Ok(EngineState::read(&records))).await?;
-        let EngineState { records: engine_records, sessions, .. } =
-            engine_state.map_err(|error| failed(&self.fatal_error, MachineError::new(error)))?;
+        let EngineState { records: engine_records, sessions, .. } = match engine_state {
+            Ok(engine_state) => engine_state,
+            Err(error) => return Ok(Err(MachineError::new(error))),
+        };
+
         let at = engine_records.applied.map(position).unwrap_or_default();
         let meta = proto::SnapshotMeta {
             id: self.snapshots.new_id(at)?,
@@ -92,13 +106,26 @@ impl SnapshotBuild {
             schema: self.snapshots.schema.clone(),
             ..proto::SnapshotMeta::default()
         };
-        let snapshots = self.snapshots.clone();
         let (share_percent, applied) = (self.share_percent, self.applied.clone());
         let body = move |to: &mut dyn io::Write| {
             let mut to = ThrottledWriter::new(to, share_percent, applied);
             sessions.write(&mut to)?;
             image(&mut to)
         };
+        Ok(Ok((meta, Box::new(body))))
+    }
+
+    async fn build(&self) -> io::Result<Snapshot> {
+        let began = Instant::now();
+        let (meta, body) =
+            self.capture().await?.map_err(|error| failed(&self.fatal_error, error))?;
+        let at = meta.last_applied.map(read_position).unwrap_or_default();
+        // The commands in a snapshot are never applied again, so their replies must be durable.
+        if let Some(replies) = &self.replies {
+            replies.in_background(ReplyStore::sync).await;
+        }
+
+        let snapshots = self.snapshots.clone();
         let written = blocking(move || Ok(snapshots.build(meta, body))).await?;
         if let Some(image) = written.as_ref().err().and_then(MachineError::unreadable_image) {
             self.observer.snapshot_unreadable(at, &image.why);

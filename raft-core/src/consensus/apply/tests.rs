@@ -168,7 +168,7 @@ async fn a_state_that_contains_newer_commands_is_neither_opened_nor_received() {
     log.purge(LogPosition { term: 1, index: 8 }, Box::new(|_| ()));
     let machine_with_it = Slow { index: 9, version: 2, begun: begun.clone(), go_on: None };
     for machine in [&machine, &Machine::start(machine_with_it, Default::default()).unwrap()] {
-        let error = recovery::recover(machine, &log, Some(&newer), 1).await.unwrap_err();
+        let error = recovery::recover(machine, &log, Some(&newer), 1, None).await.unwrap_err();
         assert!(matches!(&error, StartError::TooNew(_)), "{error}");
         assert!(error.to_string().contains("the state at T1-I9 has version 2"), "{error}");
     }

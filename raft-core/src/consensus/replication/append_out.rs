@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::consensus::replication::append_stream::{AppendStream, Request};
 use crate::consensus::replication::commit_delay::CommitDelay;
 use crate::consensus::replication::peer::{CallError, PeerClient};
+use crate::consensus::replication::seed;
 use crate::consensus::types::{LogId, TypeConfig, position};
 use crate::runtime::planted::PlantedBug;
 use crate::transport::channels::STREAM_WINDOW_BYTES;
@@ -51,6 +52,9 @@ where
     if is_single {
         let reply = heartbeat(peer, heartbeats, &first).await?;
         return Ok(Box::pin(stream::iter([Ok(reply)])));
+    }
+    if first.prev_log_id.is_none() {
+        Box::pin(seed::before_first_entry(bulk, first.vote)).await?;
     }
     let window = peer.outbound.append_window;
     // openraft starts anew when a member's record changes, while the former stream still delivers.

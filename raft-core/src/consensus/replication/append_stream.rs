@@ -142,7 +142,11 @@ impl AppendStream {
         peer.metrics.low_disk.store(reply.low_disk, Ordering::Relaxed);
         let is_exhausted = reply.low_disk && !reply.has_room_to_free;
         peer.metrics.is_exhausted.store(is_exhausted, Ordering::Relaxed);
-        peer.metrics.is_fenced.store(reply.is_fenced, Ordering::Relaxed);
+        let was_fenced = peer.metrics.is_fenced.swap(reply.is_fenced, Ordering::Relaxed);
+        if reply.is_fenced && !was_fenced {
+            let progress = &peer.outbound.progress;
+            progress.distrust_replay_upto(progress.applied.borrow().unwrap_or_default().index);
+        }
         peer.outbound.progress.audit.record(peer.id, reply.audit, reply.is_fenced);
         peer.metrics.applied.set(reply.applied_index);
         peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);

@@ -24,7 +24,7 @@ use telegraph_proto::raft as proto;
 
 use crate::consensus::replication::append_stream::AppendStream;
 use crate::consensus::replication::peer::{CallError, OutboundCalls, PeerClient, malformed};
-use crate::consensus::replication::{append_out, send_snapshot};
+use crate::consensus::replication::{append_out, seed, send_snapshot};
 use crate::consensus::types::{MemberInfo, Snapshot, TypeConfig, Vote, record_of};
 use crate::consensus::wire::{read_log_id_option, read_vote, wire_log_id, wire_vote};
 use crate::storage::snapshot::file::SnapshotFile;
@@ -144,9 +144,13 @@ impl NetSnapshot<TypeConfig> for MemberNetwork {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let sending = async {
+            seed::before_snapshot(&self.bulk, vote, &snapshot.snapshot).await?;
+            send_snapshot::send(&self.bulk, vote, snapshot.snapshot).await
+        };
         tokio::select! {
             closed = cancel => Err(closed.into()),
-            sent = send_snapshot::send(&self.bulk, vote, snapshot.snapshot) => sent,
+            sent = sending => sent,
         }
     }
 }

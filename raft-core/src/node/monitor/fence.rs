@@ -26,10 +26,12 @@ pub(super) async fn run(engine: Engine, files: DataFiles) {
         if leads {
             engine.audit();
         }
-        let is_up = observer.fence.is_up();
+        let reason = observer.fence.reason();
+        let is_up = reason.is_some();
         if is_up != is_saved {
             let files = files.clone();
-            match blocking(move || fence::save(&files, is_up)).await {
+            let reason = reason.clone();
+            match blocking(move || fence::save(&files, reason)).await {
                 Ok(()) => is_saved = is_up,
                 Err(error) => tracing::warn!(
                     %error,
@@ -41,7 +43,7 @@ pub(super) async fn run(engine: Engine, files: DataFiles) {
         let was_up = pin.is_some();
         pin = is_up.then(|| engine.offers().pin_log());
         match (was_up, is_up) {
-            (false, true) => tracing::error!("{}", ReadError::Fenced),
+            (false, true) => tracing::error!(reason, "{}", ReadError::Fenced),
             (true, false) => tracing::warn!(
                 "the fence is lifted, because most voters had one. This replica may still be \
                  wrong; see Diverged replicas in the operations guide"

@@ -1,4 +1,5 @@
-//! Removes stored replies once the log has purged their commands, or the disk has become low.
+//! Writes buffered replies, so that a replay after a kill can be compared with them. Removes stored
+//! ones once the log has purged their commands, or the disk has become low.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +18,8 @@ pub(super) async fn trim(engine: Engine, log: Arc<dyn LogStore>) {
     let mut trimmed_for = None;
     loop {
         sleep(INTERVAL).await;
+        engine.write_replies().await;
+
         let purged = log.state().purged;
         if purged != trimmed_for || engine.observer().low_disk.is_low() {
             engine.with_replies(ReplyStore::trim).await;

@@ -21,6 +21,7 @@ use crate::storage::offline::error::{OfflineError, of_start};
 use crate::storage::offline::locked_dir::{LockedDir, check_directory, lock_data_dir};
 use crate::storage::offline::log::{READ_BYTES, committed_of, open, vote_of};
 use crate::storage::offline::snapshot::{SnapshotSummary, newest_sound, position_of, summary};
+use crate::storage::replies::earlier::EarlierReplies;
 use crate::storage::snapshot::file::SnapshotFile;
 
 /// Size of the write buffer, in bytes.
@@ -129,7 +130,8 @@ fn backup_log(
     let dir = LockedDir::log(&data_dir.join("log"))?;
     let log = open(&dir)?;
     let (snapshot, passed_over) = newest_sound(files.disk(), &data_dir.join("snapshots"))?;
-    let source = BackupContent::new(&log, dir.path(), snapshot, tail, before)?;
+    let mut source = BackupContent::new(&log, dir.path(), snapshot, tail, before)?;
+    source.replies = EarlierReplies::open(&files, &identity.incarnation);
     let head = head_of(&files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
     match stream {
         Some(stream) => source.write(stream, to, &head, &mut |_, _| {})?,
@@ -226,7 +228,15 @@ fn copy_snapshot(
         ));
     };
     let term = term.max(last.term);
-    let source = BackupContent { log: None, snapshot: Some(snapshot), from: 0, to: 0, last, term };
+    let source = BackupContent {
+        log: None,
+        snapshot: Some(snapshot),
+        from: 0,
+        to: 0,
+        last,
+        term,
+        replies: None,
+    };
     let head = head_of(files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
     write_aside(to, |aside, _| source.write(aside, to, &head, progress))?;
     Ok(BackupSummary { passed_over, ..summary_of(&head) })
@@ -257,6 +267,7 @@ struct BackupContent<'a> {
     to: u64,
     last: proto::Position,
     term: u64,
+    replies: Option<EarlierReplies>,
 }
 
 impl<'a> BackupContent<'a> {
@@ -301,11 +312,11 @@ impl<'a> BackupContent<'a> {
         };
         let to = behind.map_or(from, |last| last.index.saturating_add(1));
         let term = vote_of(log, path)?.map_or(0, |vote| vote.term).max(last.term);
-        Ok(BackupContent { log: Some((log, path)), snapshot, from, to, last, term })
+        Ok(BackupContent { log: Some((log, path)), snapshot, from, to, last, term, replies: None })
     }
 
     fn write(
-        &self,
+        self,
         aside: impl Write,
         to: &Path,
         head: &BackupHead,
@@ -322,7 +333,9 @@ impl<'a> BackupContent<'a> {
         }
         if let Some((log, path)) = self.log {
             let read = |from| log.read(from, self.to, READ_BYTES);
-            copy_entries(head, read, path, |entry| writer.entry(entry).map_err(wrong))?;
+            copy_entries(head, self.replies, read, path, |entry| {
+                writer.entry(entry).map_err(wrong)
+            })?;
         }
         let mut buffered = writer.finish().map_err(wrong)?;
         buffered.flush().map_err(wrong)
@@ -352,7 +365,7 @@ fn head_of(
         entries: source.to.saturating_sub(source.from),
         last: Some(source.last),
         term: source.term,
-        ..new_head(files, identity)?
+        ..new_head(files, identity, source.replies.as_ref())?
     })
 }
 

@@ -24,6 +24,9 @@
 //! The chunks of the body come first; together they have the length and checksum that the head
 //! states for the snapshot. The entries follow, each an encoded `Entry`, in order and without a
 //! gap. The payload of the end frame is the SHA-256 of everything before it.
+//!
+//! The frame of an entry may end with an `EntryReply`. It has the whole reply, because a checksum
+//! could not tell a changed reply from a reordered map or an evolved type.
 
 mod frame;
 pub(crate) mod reader;

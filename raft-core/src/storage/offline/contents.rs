@@ -68,10 +68,8 @@ impl BackupContents {
     #[doc(hidden)]
     pub fn next_proposal(&mut self) -> Result<Option<(Position, Command)>, OfflineError> {
         while let Some(item) = self.reader.next()? {
-            // The engine's own entries have the sequence number 0.
             if let BackupItem::Entry(entry, _) = item
-                && let Some(Payload::Command(command)) = entry.payload
-                && command.session.as_ref().is_none_or(|session| session.sequence > 0)
+                && let Some(command) = entry.payload.and_then(proposal_in)
             {
                 let at = entry.position.unwrap_or_default();
                 return Ok(Some((Position { term: at.term, index: at.index }, command)));
@@ -85,6 +83,12 @@ impl std::fmt::Debug for BackupContents {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("BackupContents").finish_non_exhaustive()
     }
+}
+
+/// Returns the application's command. The engine's own entries have the sequence number 0.
+pub(super) fn proposal_in(payload: Payload) -> Option<Command> {
+    let Payload::Command(command) = payload else { return None };
+    command.session.as_ref().is_none_or(|session| session.sequence > 0).then_some(command)
 }
 
 /// The body of the snapshot. It must not be read past its length, which would lose an entry.

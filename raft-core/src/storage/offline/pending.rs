@@ -1,4 +1,5 @@
-//! Writes the backup that a running node has begun: its last snapshot, and the log after it.
+//! Writes the backup that a running node has begun: a fresh image or its last snapshot, and the log
+//! after that.
 
 use std::fmt;
 use std::io::{self, BufWriter, Read, Write};
@@ -6,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use prost::Message as _;
 use raft_core_log::LogStore;
 use raft_core_types::position::Position;
 use telegraph_proto::raft::{self as proto, BackupHead};
@@ -17,9 +19,11 @@ use crate::runtime::blocking::spawn_blocking;
 use crate::storage::offline::backup::{BackupSummary, summary_of, verify_backup};
 use crate::storage::offline::backup_file::writer::BackupWriter;
 use crate::storage::offline::backup_steps::{copy_entries, log_has_changed, new_head, write_aside};
+use crate::storage::offline::contents::proposal_in;
 use crate::storage::offline::error::OfflineError;
 use crate::storage::offline::log::READ_BYTES;
-use crate::storage::snapshot::file::{BLOCK_BYTES, SnapshotFile};
+use crate::storage::replies::earlier::EarlierReplies;
+use crate::storage::snapshot::file::{BLOCK_BYTES, OpenSnapshot};
 use crate::storage::snapshot::offer::{LogPin, SnapshotOffers};
 
 /// A backup from [`Node::begin_backup`](crate::Node::begin_backup), whose content is fixed. While
@@ -33,6 +37,8 @@ pub struct PendingBackup {
     log_path: PathBuf,
     estimated_bytes: u64,
     unconfirmed: Option<ReadError>,
+    pub(crate) why_no_image: Option<String>,
+    replies: Option<EarlierReplies>,
     /// The node's vote at the beginning. One leader replaces an entry at most once, so the entries
     /// belong to one log if this and the last entry stay the same.
     vote: Option<Bytes>,
@@ -51,17 +57,19 @@ pub(crate) struct BackupSource {
     pub(crate) confirmed: Result<Position, ReadError>,
 }
 
-struct OpenSnapshot {
-    file: SnapshotFile,
-    body: Box<dyn Read + Send>,
-}
-
 impl PendingBackup {
     /// Returns the reason why no quorum has confirmed that the backup has all acknowledged writes.
     /// It then has the node's whole log, including writes whose callers got no answer.
     #[must_use]
     pub fn unconfirmed(&self) -> Option<&ReadError> {
         self.unconfirmed.as_ref()
+    }
+
+    /// Returns why [`Node::begin_fresh_backup`](crate::Node::begin_fresh_backup) has taken the last
+    /// snapshot and the log instead of a fresh image.
+    #[must_use]
+    pub fn why_no_image(&self) -> Option<&str> {
+        self.why_no_image.as_deref()
     }
 
     /// Returns the position of the last entry in the backup.
@@ -105,7 +113,9 @@ impl PendingBackup {
         writer.body(&mut self.body).map_err(wrong)?;
         let end = self.head.last.unwrap_or_default().index + 1;
         let read = |from| self.log.read(from, end, READ_BYTES);
-        copy_entries(&self.head, read, &self.log_path, |entry| writer.entry(entry).map_err(wrong))?;
+        copy_entries(&self.head, self.replies, read, &self.log_path, |entry| {
+            writer.entry(entry).map_err(wrong)
+        })?;
         if self.unconfirmed.is_some() && self.log.state().vote != self.vote {
             return Err(log_has_changed(&self.log_path));
         }
@@ -127,12 +137,30 @@ pub fn save_stream(from: &mut dyn Read, to: &Path) -> Result<BackupSummary, Offl
     })
 }
 
+/// Returns whether a log begins with the cluster's first entry, and has no command of the
+/// application. Blocks.
+pub(crate) fn is_unused(log: &dyn LogStore) -> bool {
+    let mut next = 0;
+    while log.state().purged.is_none()
+        && let Ok(records) = log.read(next, u64::MAX, READ_BYTES)
+    {
+        let Some(last) = records.last() else { return true };
+        next = last.index + 1;
+        let entries = records.into_iter().filter_map(|it| proto::Entry::decode(it.payload).ok());
+        if entries.filter_map(|it| it.payload).any(|it| proposal_in(it).is_some()) {
+            break;
+        }
+    }
+    false
+}
+
 impl BackupSource {
-    /// Fixes the content of the backup. Blocks.
-    pub(crate) fn open(self) -> Result<PendingBackup, OfflineError> {
+    /// Fixes the content of the backup, which begins with `image` or the last snapshot. Blocks.
+    pub(crate) fn open(self, image: Option<OpenSnapshot>) -> Result<PendingBackup, OfflineError> {
         // A purge that was decided before the pin ends at the snapshot that is opened after it.
         let pin = self.offers.pin_log();
-        let snapshot = self.open_snapshot()?;
+        let snapshot = if image.is_some() { image } else { self.open_snapshot()? };
+        let replies = EarlierReplies::open(&self.files, &self.identity.incarnation);
         let base = snapshot.as_ref().map(|it| it.file.upto());
         let log_path = self.files.directory().join("log");
         let unreadable = |source| OfflineError::of_read(&log_path, 0, source);
@@ -154,7 +182,7 @@ impl BackupSource {
             last: Some(proto::Position { term: last.term, index: last.index }),
             term: self.term.max(last.term),
             members: self.members,
-            ..new_head(&self.files, self.identity).map_err(unreadable)?
+            ..new_head(&self.files, self.identity, replies.as_ref()).map_err(unreadable)?
         };
         let entry_bytes = self.log.bytes_between(from, last.index + 1).map_err(unreadable)?;
         Ok(PendingBackup {
@@ -164,6 +192,8 @@ impl BackupSource {
             log: self.log,
             log_path,
             unconfirmed: self.confirmed.err(),
+            why_no_image: None,
+            replies,
             vote: state.vote,
             _pin: pin,
         })

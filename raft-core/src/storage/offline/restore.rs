@@ -13,6 +13,7 @@ use prost::Message as _;
 use raft_core_disk::{Disk as _, RealDisk};
 use raft_core_log::{Durable, LogPosition, LogStore as _, Record, Wal, WalConfig};
 use raft_core_types::member::{ClusterId, Member, NodeId, derived_cluster_id};
+use raft_core_types::position::Position;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::BackupHead;
 use telegraph_proto::raft::entry::Payload;
@@ -23,8 +24,10 @@ use crate::identity::{DataDir, Identity, hold, schema_file};
 use crate::runtime::clock::{SystemClock, WallClock as _};
 use crate::storage::offline::backup::{BackupSummary, lineage_of, read_head, verify_backup};
 use crate::storage::offline::backup_file::reader::{BackupItem, BackupReader};
+use crate::storage::offline::backup_steps::split_reply;
 use crate::storage::offline::error::{OfflineError, of_start};
 use crate::storage::offline::locked_dir::lock_data_dir;
+use crate::storage::replies::restored::RestoredReplies;
 use crate::storage::snapshot::directory::SnapshotDir;
 
 /// Name of the log until it is complete.
@@ -119,7 +122,7 @@ pub(crate) fn restore_into(from: &Path, restore: &Restore) -> Result<Restored, O
     hold::set(&directory.files, true).map_err(|source| OfflineError::io(data_dir, source))?;
     let leftover = restore_snapshot(&mut reader, &directory.snapshots_path(), restore)?;
     let staged = data_dir.join(STAGED_LOG);
-    restore_log(reader, leftover, &staged, restore)?;
+    restore_log(reader, leftover, &staged, &directory.files, restore)?;
     let named = RealDisk.rename(&staged, &data_dir.join("log"));
     let named = named.and_then(|()| RealDisk.sync_dir(data_dir));
     named.map_err(|source| OfflineError::io(data_dir, source))?;
@@ -231,11 +234,12 @@ fn restore_snapshot(
     Ok(leftover)
 }
 
-/// Creates the log: purged up to the snapshot, then the entries after it.
+/// Creates the log: purged up to the snapshot, then the entries after it. Stores their replies.
 fn restore_log(
     mut reader: BackupReader,
     leftover: Option<BackupItem>,
     path: &Path,
+    files: &DataFiles,
     restore: &Restore,
 ) -> Result<(), OfflineError> {
     let wrong = |source| OfflineError::io(path, source);
@@ -246,9 +250,16 @@ fn restore_log(
         durably(|done| log.purge(upto, done)).map_err(wrong)?;
     }
     let mut rewriter = Rewriter { formed: head.snapshot.is_some(), restore };
+    let mut replies = RestoredReplies::begin(files, &head).map_err(wrong)?;
     let (mut part, mut batch, mut bytes) = (leftover, Vec::new(), 0);
     while let Some(BackupItem::Entry(entry, encoded)) = part {
+        let (encoded, reply) = split_reply(encoded);
         let record = rewriter.record(entry, encoded);
+        if let (Some(replies), Some(reply), 1..) = (&mut replies, reply, record.index) {
+            replies
+                .add(Position { term: record.term, index: record.index }, reply)
+                .map_err(wrong)?;
+        }
         bytes += record.payload.len();
         batch.push(record);
         if bytes >= BATCH_BYTES {
@@ -259,6 +270,7 @@ fn restore_log(
         part = reader.next()?;
     }
     durably(|done| log.append(batch, done)).map_err(wrong)?;
+    replies.map_or(Ok(()), RestoredReplies::finish).map_err(wrong)?;
     if !rewriter.formed {
         return Err(OfflineError::refused(
             path,

@@ -6,6 +6,9 @@
 //! | 8, 8 | term and index of the command |
 //! | 4 | length of the reply, or `u32::MAX` if the command was skipped |
 //! | that length | the reply |
+//!
+//! From 0.1.3 on, the first record is the file's [`Author`]. It has the position `T0-I0`, which no
+//! command has, so earlier releases never look at it.
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use raft_core_types::position::Position;
@@ -20,6 +23,35 @@ pub(crate) struct ReplyRecord {
     pub(crate) position: Position,
     /// `None` if the command was skipped.
     pub(crate) reply: Option<Bytes>,
+}
+
+/// Who has given the replies of a file. Its fields are stored in this order, with 4 bytes each.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Author {
+    /// Identifies the executable and its state machine; 0 if they are unknown.
+    pub(crate) build: u32,
+    /// Only in a restored file: the checksum of the incarnation with which its salt was made.
+    pub(crate) origin: Option<u32>,
+}
+
+impl Author {
+    /// Largest size of its record.
+    pub(super) const BYTES: u64 = HEAD_BYTES as u64 + 8;
+
+    pub(super) fn encode(self, salt: u32, to: &mut Vec<u8>) {
+        let fields = std::iter::once(self.build).chain(self.origin);
+        let reply = Some(fields.flat_map(u32::to_be_bytes).collect());
+        ReplyRecord { position: Position::default(), reply }.encode(salt, to);
+    }
+
+    /// Reads the first record of a file.
+    pub(super) fn of(first: &ReplyRecord) -> Option<Author> {
+        if first.position != Position::default() {
+            return None;
+        }
+        let mut fields = first.reply.as_deref()?;
+        Some(Author { build: fields.try_get_u32().ok()?, origin: fields.try_get_u32().ok() })
+    }
 }
 
 impl ReplyRecord {

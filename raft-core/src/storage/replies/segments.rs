@@ -3,27 +3,39 @@
 //! A file answers for the entries from its index up to that of the next file. Each start begins a
 //! new file, so nothing is appended to a torn record, and the records that a replay writes hide
 //! those of the earlier run.
+//!
+//! Until its replay has passed, a start writes files that end in `.staged`, and leaves the others
+//! alone. A start that is refused or killed thus destroys no record.
 
 use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_core_disk::{Disk, DiskFile, remove_unsynced};
+use bytes::Bytes;
+use raft_core_disk::{Disk, DiskFile, read_full, remove_unsynced};
 
-use crate::storage::replies::record::ReplyRecord;
+use crate::storage::replies::record::{Author, ReplyRecord};
 
 /// Size from which a file gets no further record, in bytes. A reader loads a whole file.
 pub(super) const SEGMENT_BYTES: u64 = 1 << 20;
 
-const SUFFIX: &str = ".replies";
+/// Size of the largest record that is stored, in bytes. It bounds the memory of a reader.
+pub(super) const RECORD_MAX_BYTES: usize = 16 << 20;
+
+pub(super) const DIRECTORY: &str = "feed-replies";
+
+pub(super) const SUFFIX: &str = ".replies";
+const STAGED_SUFFIX: &str = ".staged";
 
 #[derive(Debug)]
 pub(super) struct Segments {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
     salt: u32,
+    author: Author,
+    suffix: &'static str,
     /// Ordered by their first index.
     all: VecDeque<Segment>,
     /// The file of the last segment, while it takes records.
@@ -48,30 +60,81 @@ pub(super) struct Location {
     pub(super) bytes: u64,
 }
 
+/// A file as the directory lists it.
+pub(super) struct Listed {
+    pub(super) path: PathBuf,
+    pub(super) first: u64,
+    pub(super) salt: u32,
+    pub(super) bytes: u64,
+}
+
 impl Segments {
-    /// Lists the files. Removes those of another salt, and those that begin after `applied`.
-    pub(super) fn open(
+    /// Begins without a file, and removes those that an earlier start has staged.
+    pub(super) fn stage(
         disk: Arc<dyn Disk>,
         directory: PathBuf,
         salt: u32,
-        applied: u64,
+        author: Author,
     ) -> io::Result<Segments> {
         disk.create_dir(&directory)?;
-        let mut files = disk.list(&directory)?;
-        files.retain(|file| file.name.ends_with(SUFFIX));
-        files.sort_by(|one, other| one.name.cmp(&other.name));
-        let mut all = VecDeque::new();
-        for file in files {
-            let first = file.name.split('-').next().and_then(|index| index.parse().ok());
-            match first.filter(|first| *first <= applied && name(*first, salt) == file.name) {
+        let all = VecDeque::new();
+        let segments = Segments {
+            disk,
+            directory,
+            salt,
+            author,
+            suffix: STAGED_SUFFIX,
+            all,
+            open: None,
+            end: 0,
+        };
+        segments.remove_staged()?;
+        Ok(segments)
+    }
+
+    pub(super) fn remove_staged(&self) -> io::Result<()> {
+        let staged = list(&*self.disk, &self.directory, STAGED_SUFFIX)?;
+        staged.iter().try_for_each(|file| remove_unsynced(&*self.disk, &file.path))
+    }
+
+    /// Puts the staged files in the place of those that begin after `applied`, where the replay has
+    /// begun, and of those with another salt.
+    pub(super) fn publish(&mut self, applied: u64) -> io::Result<()> {
+        debug_assert!(self.all.iter().all(|staged| staged.first > applied));
+        let staged = std::mem::take(&mut self.all);
+        self.suffix = SUFFIX;
+        self.open = None;
+        self.end = self.end.max(applied.saturating_add(1));
+
+        // The removals come first, so that a crash cannot leave an old record in front of a new
+        // one.
+        for file in list(&*self.disk, &self.directory, SUFFIX)? {
+            if file.first <= applied && file.salt == self.salt {
                 // A killed process may have left it unsynced.
-                Some(first) => {
-                    all.push_back(Segment { first, bytes: file.bytes, is_synced: false })
-                }
-                None => remove_unsynced(&*disk, &directory.join(file.name))?,
+                self.all.push_back(Segment {
+                    first: file.first,
+                    bytes: file.bytes,
+                    is_synced: false,
+                });
+            } else {
+                remove_unsynced(&*self.disk, &file.path)?;
             }
         }
-        Ok(Segments { disk, directory, salt, all, open: None, end: applied.saturating_add(1) })
+
+        for segment in staged {
+            let from = self.directory.join(name(segment.first, self.salt, STAGED_SUFFIX));
+            self.disk.rename(&from, &self.path(segment.first))?;
+            self.all.push_back(segment);
+        }
+        Ok(())
+    }
+
+    /// Sets the author of the next records. Another one begins another file.
+    pub(super) fn set_author(&mut self, author: Author) {
+        if author != self.author {
+            self.author = author;
+            self.open = None;
+        }
     }
 
     /// Appends records without a sync, and returns whether it has begun a file. After an error,
@@ -88,6 +151,9 @@ impl Segments {
                 continue;
             };
             let mut encoded = Vec::new();
+            if segment.bytes == 0 {
+                self.author.encode(self.salt, &mut encoded);
+            }
             while segment.bytes + (encoded.len() as u64) < SEGMENT_BYTES
                 && let Some(record) = records.next()
             {
@@ -138,10 +204,33 @@ impl Segments {
     }
 
     fn path(&self, first: u64) -> PathBuf {
-        self.directory.join(name(first, self.salt))
+        self.directory.join(name(first, self.salt, self.suffix))
     }
 }
 
-fn name(first: u64, salt: u32) -> String {
-    format!("{first:020}-{salt:08x}{SUFFIX}")
+fn name(first: u64, salt: u32, suffix: &str) -> String {
+    format!("{first:020}-{salt:08x}{suffix}")
+}
+
+/// Returns the files with a suffix, ordered by their first index.
+pub(super) fn list(disk: &dyn Disk, directory: &Path, suffix: &str) -> io::Result<Vec<Listed>> {
+    let files = disk.list(directory)?.into_iter().filter_map(|file| {
+        let (first, salt) = file.name.strip_suffix(suffix)?.split_once('-')?;
+        Some(Listed {
+            path: directory.join(&file.name),
+            first: first.parse().ok()?,
+            salt: u32::from_str_radix(salt, 16).ok()?,
+            bytes: file.bytes,
+        })
+    });
+    let mut files = Vec::from_iter(files);
+    files.sort_by_key(|file| file.first);
+    Ok(files)
+}
+
+/// Reads up to `bytes` from the beginning of a file.
+pub(super) fn read(disk: &dyn Disk, path: &Path, bytes: u64) -> io::Result<Bytes> {
+    let mut content = vec![0; bytes.min(SEGMENT_BYTES + RECORD_MAX_BYTES as u64) as usize];
+    let length = read_full(&*disk.open(path)?, &mut content, 0)?;
+    Ok(Bytes::from(content).slice(..length))
 }

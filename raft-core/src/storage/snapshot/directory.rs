@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::runtime::ownership::Ownership;
 use crate::runtime::random::{RandomSource, SystemRandom};
-use crate::storage::snapshot::file::{BLOCK_BYTES, SnapshotFile, encode_head};
+use crate::storage::snapshot::file::{BLOCK_BYTES, OpenSnapshot, SnapshotFile, encode_head};
 use crate::storage::snapshot::offer::SnapshotOffers;
 
 /// Number of bytes of a body written between two syncs. The data thus reaches the disk gradually. A
@@ -119,18 +119,45 @@ impl SnapshotDir {
     /// written, fails with that error, regardless of the result of `write`.
     pub(crate) fn build<E: From<io::Error>>(
         &self,
-        mut meta: SnapshotMeta,
+        meta: SnapshotMeta,
         write: impl FnOnce(&mut dyn Write) -> Result<(), E>,
     ) -> Result<SnapshotFile, E> {
         let path = self.temporary("building");
+        let unfinished = RemoveOnDrop { path: &path, directory: self };
+        let built = self.publish(self.write_file(&path, meta, u64::MAX, write)?)?;
+        std::mem::forget(unfinished);
+        Ok(built)
+    }
+
+    /// Works like [`build`](SnapshotDir::build) for a body of at most `limit` bytes. The file has
+    /// no name afterwards, so its space is free once it is closed.
+    pub(crate) fn build_unlisted<E: From<io::Error>>(
+        &self,
+        meta: SnapshotMeta,
+        limit: u64,
+        write: impl FnOnce(&mut dyn Write) -> Result<(), E>,
+    ) -> Result<OpenSnapshot, E> {
+        let path = self.temporary("building");
+        let _unlisted = RemoveOnDrop { path: &path, directory: self };
+        let file = self.write_file(&path, meta, limit, write)?;
+        file.verify()?;
+        Ok(OpenSnapshot { body: Box::new(file.body_from(0)?), file })
+    }
+
+    fn write_file<E: From<io::Error>>(
+        &self,
+        path: &Path,
+        mut meta: SnapshotMeta,
+        limit: u64,
+        write: impl FnOnce(&mut dyn Write) -> Result<(), E>,
+    ) -> Result<SnapshotFile, E> {
         // The largest values of these numbers, so that the final head fits into the reserved space.
         (meta.length, meta.checksum) = (u64::MAX, u32::MAX);
         let room = u32::try_from(meta.encoded_len()).unwrap_or(u32::MAX);
         let file = {
             let _held = self.ownership.hold()?;
-            self.disk.create(&path)?
+            self.disk.create(path)?
         };
-        let unfinished = RemoveOnDrop { path: &path, directory: self };
         let head = encode_head(&meta, room)?;
         file.write_at(&head, 0)?;
         let body = head.len() as u64;
@@ -139,6 +166,7 @@ impl SnapshotDir {
             inner: BufWriter::with_capacity(BLOCK_BYTES, to),
             ownership: &self.ownership,
             length: 0,
+            limit,
             checksum: 0,
             unsynced_bytes: 0,
             failure: None,
@@ -149,10 +177,7 @@ impl SnapshotDir {
         body_writer.inner.into_inner().map_err(io::Error::from)?;
         file.write_at(&encode_head(&meta, room)?, 0)?;
         file.sync_data()?;
-        let disk = Arc::clone(&self.disk);
-        let built = self.publish(SnapshotFile { disk, path: path.clone(), meta, body })?;
-        std::mem::forget(unfinished);
-        Ok(built)
+        Ok(SnapshotFile { disk: Arc::clone(&self.disk), path: path.into(), meta, body })
     }
 
     fn temporary(&self, what: &str) -> PathBuf {
@@ -252,6 +277,7 @@ struct ChecksumWriter<'a> {
     inner: BufWriter<FileWriter>,
     ownership: &'a Ownership,
     length: u64,
+    limit: u64,
     checksum: u32,
     unsynced_bytes: usize,
     /// First error. A state machine may wrap it in its own, or lose it by dropping a buffer.
@@ -270,6 +296,9 @@ impl Write for ChecksumWriter<'_> {
 
 impl ChecksumWriter<'_> {
     fn append(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.length.saturating_add(bytes.len() as u64) > self.limit {
+            return Err(io::Error::new(io::ErrorKind::StorageFull, "it does not fit on the disk"));
+        }
         let held = self.ownership.hold()?;
         self.inner.write_all(bytes)?;
         self.length = self.length.saturating_add(bytes.len() as u64);

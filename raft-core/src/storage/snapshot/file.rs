@@ -36,6 +36,12 @@ pub(crate) struct SnapshotFile {
     pub(crate) body: u64,
 }
 
+/// A snapshot with an open file, which outlasts the removal of its name.
+pub(crate) struct OpenSnapshot {
+    pub(crate) file: SnapshotFile,
+    pub(crate) body: Box<dyn Read + Send>,
+}
+
 impl SnapshotFile {
     /// Creates a value of which only the head is known.
     #[cfg(test)]

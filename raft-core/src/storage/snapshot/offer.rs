@@ -39,6 +39,8 @@ struct Offers {
     sent: Option<SentSnapshot>,
     /// Id of a snapshot whose file was found to be damaged.
     damaged: Option<String>,
+    /// Whether the next snapshot waits for disk space.
+    is_delayed: bool,
     /// Has one further owner for each [`LogPin`].
     pins: Arc<()>,
 }
@@ -167,7 +169,24 @@ impl SnapshotOffers {
         self.wanted.notify_one();
     }
 
-    /// Waits until a new snapshot is requested to replace a damaged one.
+    /// Stops offering a snapshot that ends before an index, and requests a new one if necessary.
+    pub(crate) fn renew_upto(&self, index: u64) {
+        let mut offers = self.lock();
+        offers.sent.take_if(|sent| sent.file.upto().index < index);
+        if offers.newest.as_ref().is_none_or(|newest| newest.upto().index < index) {
+            self.wanted.notify_one();
+        }
+    }
+
+    pub(crate) fn is_delayed(&self) -> bool {
+        self.lock().is_delayed
+    }
+
+    pub(crate) fn set_delayed(&self, is_delayed: bool) {
+        self.lock().is_delayed = is_delayed;
+    }
+
+    /// Waits until a new snapshot is requested to replace a damaged or outdated one.
     pub(crate) async fn wanted(&self) {
         self.wanted.notified().await;
     }

@@ -1,5 +1,6 @@
 //! Writes an encoded value as JSON, from its layout alone.
 
+use std::fmt::Debug;
 use std::io::{self, Write};
 
 use serde::Serialize;
@@ -33,17 +34,17 @@ impl<'a> Transcript<'a, '_> {
             _ if layout.is_bytes(node) => self.bytes().and_then(|it| self.put(hex::encode(it))),
             (Kind::Primitive(name), _) => self.primitive(name),
             (Kind::Option, [inner]) => match self.length()? {
-                0 => self.put(()),
+                0 => self.to.write_all(b"null"),
                 _ => self.value(inner.node, depth),
             },
-            (Kind::Struct, []) => self.put(()),
+            (Kind::Struct, []) => self.to.write_all(b"null"),
             (Kind::Struct, [only]) if only.names.is_empty() => self.value(only.node, depth),
             (Kind::Struct, parts) => self.parts(parts, depth),
             (Kind::Enum, variants) => {
                 let variant = variants.get(self.length()?).ok_or_else(misfit)?;
                 match &layout.nodes[variant.node] {
                     Node { kind: Kind::Struct, parts, .. } if parts.is_empty() => {
-                        self.put(variant.names.last())
+                        self.put(variant.names.last().ok_or_else(misfit)?)
                     }
                     _ => self.parts(std::slice::from_ref(variant), depth),
                 }
@@ -107,7 +108,7 @@ impl<'a> Transcript<'a, '_> {
         }
     }
 
-    fn copy<T: Serialize + serde::Deserialize<'a>>(&mut self) -> io::Result<()> {
+    fn copy<T: Serialize + Debug + serde::Deserialize<'a>>(&mut self) -> io::Result<()> {
         self.take::<T>().and_then(|value| self.put(value))
     }
 
@@ -129,6 +130,13 @@ impl<'a> Transcript<'a, '_> {
         Ok(value)
     }
 
+    /// Rust's notation is close enough to JSON for an error message.
+    #[cfg(not(any(feature = "json", test)))]
+    fn put(&mut self, value: impl Debug) -> io::Result<()> {
+        write!(self.to, "{value:?}")
+    }
+
+    #[cfg(any(feature = "json", test))]
     fn put(&mut self, value: impl Serialize) -> io::Result<()> {
         Ok(serde_json::to_writer(&mut *self.to, &value)?)
     }

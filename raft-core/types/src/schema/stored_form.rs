@@ -39,6 +39,14 @@ impl StoredForm {
         found
     }
 
+    /// Returns an encoded value as text for people, unless the bytes do not fit the type.
+    #[must_use]
+    pub fn show(&self, mut bytes: &[u8]) -> Option<String> {
+        let mut text = Vec::new();
+        crate::schema::json::write(&self.layout, &mut bytes, &mut text).ok()?;
+        String::from_utf8(text).ok()
+    }
+
     /// Takes one encoded value off `bytes`, and writes it as JSON. Lists of bytes become
     /// hexadecimal text, and maps become lists of pairs unless their keys are strings.
     ///

@@ -24,7 +24,7 @@ use telegraph_client::profile::Profile;
 use telegraph_proto::account::Username;
 use telegraph_proto::key_log::entry;
 use telegraph_proto::rest::Base64;
-use telegraph_service::testing::{PATIENCE, shown, wait_until};
+use telegraph_service::testing::{PATIENCE, Process, shown, wait_until};
 
 use crate::site::Site;
 use crate::site::programs::Programs::New;
@@ -106,6 +106,26 @@ fn a_backup_of_members_is_restored_whole() {
             check_members(records, kind, Members::restore)
         });
     }
+}
+
+#[test]
+fn stores_outlast_the_loss_of_their_directories_and_follow_a_restore() {
+    for_each_release_with("kv", |records| {
+        let root = records.unpack("kv");
+        let mut members = Members::prepare(root.path(), Kind::Kv, New);
+        (1..=3).for_each(|id| fs::remove_dir_all(members.data(id)).unwrap());
+        members.start(members::NEVER);
+        wait_until("no cluster is formed", PATIENCE, || {
+            members.processes.iter_mut().for_each(Process::assert_running);
+            members.processes[0].log().contains("would erase that data")
+        });
+
+        members.processes.clear();
+        (1..=3).for_each(|id| fs::remove_dir_all(members.data(id)).unwrap());
+        members.restore_directories();
+        members.start(members::NEVER);
+        records.compare("kv", |question| members.ask(question));
+    });
 }
 
 #[test]

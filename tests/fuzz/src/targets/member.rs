@@ -171,6 +171,11 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
             window: Some(proto::AuditWindow { since: 1, upto: 4 }),
             fenced_epoch: Some(1),
             lifts_fence: false,
+            finding: Some(proto::AuditFinding {
+                window: Some(proto::AuditWindow { since: 0, upto: 1 }),
+                replies_differ: true,
+                state_differs: false,
+            }),
         }),
         ..samples::append()
     };

@@ -47,7 +47,14 @@ pub(crate) fn appended(result: proto::append_reply::Result) -> proto::AppendRepl
         log_clock_term: 1,
         log_floor_unix_ms: 1,
         log_floor_applied_unix_ms: 1,
-        audit: Some(proto::AuditReport { window, epoch: 1, kind: 1, checksum: 1 }),
+        audit: Some(proto::AuditReport {
+            window,
+            epoch: 1,
+            kind: 1,
+            checksum: 1,
+            replies: 1,
+            state: 1,
+        }),
         ..Default::default()
     }
 }

@@ -34,7 +34,13 @@ impl BackupStreamService for Administration {
         let parts = self.admit_owner()?;
         let act = act(&request, "backup", "");
         let api = &parts.edge.api;
-        let sending = stream::send(&api.node, PROGRAM, api.deadline, Some(act.id.clone()));
+        let sending = stream::send(
+            &api.node,
+            PROGRAM,
+            *request.get_ref(),
+            api.deadline,
+            Some(act.id.clone()),
+        );
         act.begin(&parts.data_dir, sending).await.map(Response::new)
     }
 }

@@ -99,7 +99,7 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         let said = site.ends(
             &(restore(1, &good) + " --identity key"),
             0,
-            site.either("3 accounts", "3 commands"),
+            site.either("3 accounts", "a snapshot of 22 bytes"),
         );
         assert!(!said.contains("warning"), "{said}");
     });
