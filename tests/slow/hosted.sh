@@ -2,7 +2,7 @@
 # Runs a hosted service under faults and an operator's commands. Needs strace, and what nemesis.sh needs.
 #
 #   hosted.sh [FIRST [COUNT]]   runs COUNT seeds (1) from FIRST (1) on, NEMESIS_JOBS (3) at a time
-#   hosted.sh --find-bugs       must find the split and the short backup of release 0.1.1
+#   hosted.sh --find-bugs       must find two faults of release 0.1.1 and two of 0.1.2, or those of RELEASE
 #   hosted.sh --upgrade         upgrades from the newest release, or RELEASE, and rolls back under load
 #   hosted.sh --kills SEED N    kills nodes N times, while their tables are flushed all the time
 #   hosted.sh --power-losses SEED N    does the same with power losses, and needs /dev/fuse
@@ -38,6 +38,13 @@ run() {
   fi
 }
 
+# Chooses the program under test. A copy with another checksum stands for its next build.
+use_program() {
+  export NEMESIS_PROGRAM=$1 NEMESIS_CHANGED=$work/changed
+  cp "$NEMESIS_PROGRAM" "$NEMESIS_CHANGED"
+  echo changed >>"$NEMESIS_CHANGED"
+}
+
 # Demands that an incident ends with an anomaly.
 finds() {
   NEMESIS_FAULTS=$1 run 1 >"$work/found" || true
@@ -49,11 +56,19 @@ finds() {
 }
 
 if [[ ${1:-} == --find-bugs ]]; then
-  : "${NEMESIS_PROGRAM:=$(tests/compatibility/build-release.sh c4f96467)/programs/examples/numbers}"
-  # The disks of these failures are not worth keeping.
-  export NEMESIS_PROGRAM TMPDIR=$work
-  finds restore-beside-cluster 'two clusters acknowledge writes'
-  finds backups 'lacks acknowledged writes'
+  given=${NEMESIS_PROGRAM:-}
+  [[ -z $given ]] || : "${RELEASE:=c4f96467}"
+  for release in ${RELEASE:-c4f96467 ef5b0b60}; do
+    use_program "${given:-$(tests/compatibility/build-release.sh "$release")/programs/examples/numbers}"
+    # The disks of these failures are not worth keeping.
+    if [[ $release == c4f9646* ]]; then
+      TMPDIR=$work finds restore-beside-cluster 'two clusters acknowledge writes'
+      TMPDIR=$work finds backups 'lacks acknowledged writes'
+    else
+      TMPDIR=$work finds changed-apply 'is \(lost\|doubled\)'
+      TMPDIR=$work finds lost-directories 'a cluster that nobody has created'
+    fi
+  done
 elif [[ ${1:-} == --upgrade ]]; then
   : "${RELEASE:=$(tail -n 1 tests/compatibility/releases/order.txt)}"
   NEMESIS_RELEASE=$(tests/compatibility/build-release.sh "$RELEASE")/programs/examples/numbers
@@ -62,6 +77,8 @@ elif [[ ${1:-} == --upgrade ]]; then
   for state in memory tables; do
     echo "state: $state"
     NEMESIS_STATE=$state run "${NEMESIS_SEED:-1}" hosted_nodes_are_upgraded
+    # 0.1.1 has stored no replies.
+    [[ $RELEASE == c4f9646* ]] || NEMESIS_STATE=$state tests/slow/fixed-service.sh "$NEMESIS_RELEASE" "$NEMESIS_PROGRAM"
   done
 elif [[ ${1:-} == --kills || ${1:-} == --power-losses ]]; then
   export NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers} NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
@@ -74,7 +91,8 @@ elif [[ ${1:-} == --kills || ${1:-} == --power-losses ]]; then
   fi
   sed 's/^\(checked [0-9]* operations\).*/\1/' "$work/$2.log"
 else
-  export NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers} work
+  use_program "${NEMESIS_PROGRAM:-$work/numbers}"
+  export work
   export -f run
   first=${1:-1}
   seq "$first" $((first + ${2:-1} - 1)) | xargs -P "${NEMESIS_JOBS:-3}" -I{} bash -c 'run {}'

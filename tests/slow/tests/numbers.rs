@@ -1,9 +1,10 @@
 //! The hosted service that the nemesis tests: a list of numbers in a table, or in memory if
-//! `NEMESIS_STATE` is `memory`.
+//! `NEMESIS_STATE` is `memory`. With `NEMESIS_CHANGED_APPLY`, it appends each number twice.
 //!
 //! `build-release.sh` also builds this file against earlier releases, so it uses only what 0.1.1
 //! offers.
 
+use std::collections::HashMap;
 use std::process::ExitCode;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -25,11 +26,14 @@ struct Numbers {
 #[derive(Serialize, Deserialize)]
 enum Command {
     Append(u64),
+    Squares,
 }
 
 #[derive(Serialize, Deserialize)]
 enum Reply {
     Place(u64),
+    /// Each process encodes it in another order.
+    Squares(HashMap<u64, u64>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -38,15 +42,24 @@ enum Query {
     Last(u64),
 }
 
+fn copies() -> usize {
+    if std::env::var_os("NEMESIS_CHANGED_APPLY").is_some() { 2 } else { 1 }
+}
+
+fn squares() -> Reply {
+    Reply::Squares((0..30).map(|it| (it, it * it)).collect())
+}
+
 impl RedbMachine for Numbers {
     type Command = Command;
     type Reply = Reply;
 
     fn apply(&mut self, command: Command, _: &Context) -> Result<Reply, MachineError> {
-        let Command::Append(number) = command;
-        let place = self.list.len()? + 1;
-        self.list.insert(&place, &number)?;
-        Ok(Reply::Place(place))
+        let Command::Append(number) = command else { return Ok(squares()) };
+        for _ in 0..copies() {
+            self.list.insert(&(self.list.len()? + 1), &number)?;
+        }
+        Ok(Reply::Place(self.list.len()?))
     }
 }
 
@@ -68,8 +81,9 @@ impl StateMachine for NumbersInMemory {
     type Command = Command;
     type Reply = Reply;
 
-    fn apply(&mut self, Command::Append(number): Command, _: &Context) -> Reply {
-        self.list.push(number);
+    fn apply(&mut self, command: Command, _: &Context) -> Reply {
+        let Command::Append(number) = command else { return squares() };
+        self.list.extend(vec![number; copies()]);
         Reply::Place(self.list.len() as u64)
     }
 }

@@ -8,6 +8,7 @@
 //! and two drawn faults of machines.
 
 mod callers;
+mod deployments;
 pub(crate) mod incidents;
 mod operator;
 pub(crate) mod power;

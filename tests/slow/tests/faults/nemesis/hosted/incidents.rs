@@ -6,9 +6,10 @@
 
 use std::time::{Duration, Instant};
 
-use telegraph_test_support::assert_no_crash;
+use telegraph_test_support::{UNSETTLED, retry_command};
 
 use super::callers::View;
+use super::deployments;
 use super::operator::Attempt::{Killed, Whole};
 use super::program::SPARE;
 use super::service::Service;
@@ -22,6 +23,14 @@ pub(crate) const INCIDENTS: &[Fault<Service>] = &[
     ("restore-beside-cluster", restore_beside_cluster),
     ("member-changes", change_members),
     ("accept-clock", accept_clock),
+    ("changed-apply", |service| {
+        deployments::change_apply(service);
+        repair(service)
+    }),
+    ("lost-directories", |service| {
+        deployments::lose_directories(service);
+        repair(service)
+    }),
     ("disaster-restore", |service| disaster(service, restore_somewhere)),
     ("disaster-recover", |service| disaster(service, recover_somewhere)),
 ];
@@ -162,11 +171,13 @@ fn dismiss_spare(service: &mut Service) {
     let spare = service.until("the standby answers", |it| it.view(SPARE)).member.id;
     service.wipe(SPARE);
     let remove = format!("member remove {spare}");
-    service.until(&remove, |service| {
-        let output = service.program.run(1, "", &remove);
-        assert_no_crash(&output);
-        output.status.success().then_some(())
+    // The supervisor may just be starting that node again.
+    let transient = [&UNSETTLED[..], &["exit status: 3\n", "exit status: 69\n"]].concat();
+    let removed = retry_command(&transient, || {
+        service.supervisor.look();
+        service.program.run(1, "", &remove)
     });
+    assert!(removed.status.success(), "{removed:?}");
 }
 
 /// All clocks jump by two hours, which is less than an idempotency key lasts, and later back.

@@ -23,6 +23,8 @@ pub(super) const TRIAL: u8 = 7;
 pub(super) enum Build {
     Present,
     Release,
+    /// The present one, with an `apply` that gives old commands another effect.
+    Changed,
 }
 
 impl Build {
@@ -34,6 +36,7 @@ impl Build {
     fn path(self) -> PathBuf {
         let variable = match self {
             Build::Present => "NEMESIS_PROGRAM",
+            Build::Changed => "NEMESIS_CHANGED",
             Build::Release => "NEMESIS_RELEASE",
         };
         let path = env::var_os(variable).and_then(|it| std::fs::canonicalize(it).ok());
@@ -92,6 +95,9 @@ impl Program {
         command.env("NUMBERS_DATA_DIR", self.data(host));
         command.env("NUMBERS_NAME", format!("node-{host}"));
         command.env("NUMBERS_ADVERTISE", address(host).to_string());
+        if matches!(build, Build::Changed) {
+            command.env("NEMESIS_CHANGED_APPLY", "1");
+        }
         if host == TRIAL {
             command.env("NUMBERS_BOOTSTRAP_EXPECT", "1");
         } else {
