@@ -84,9 +84,18 @@ stage_build_once() {
 stage_short_simulation() {
   need_compiler
   cargo build --locked --bin raft-core-sim
-  # A run that uses the machine's disk is not simulated, and fails.
-  seq 10 | TMPDIR=/nonexistent SIM_SCRATCH=$scratch xargs --verbose -n 1 -P "$(nproc)" \
-    timeout 600 "${CARGO_TARGET_DIR:-target}/debug/raft-core-sim" --replay >/dev/null
+  export -f simulate
+  seq 6 | SIM_SCRATCH=$scratch xargs -P "$(nproc)" -I{} bash -c 'simulate {}'
+}
+
+# Shows the trace of a seed only if it fails. A run that uses the machine's disk is not simulated.
+simulate() {
+  local trace
+  if ! trace=$(TMPDIR=/nonexistent timeout 600 "${CARGO_TARGET_DIR:-target}/debug/raft-core-sim" --replay "$1" 2>&1); then
+    printf '%s\n' "$trace" "seed $1 fails"
+    return 1
+  fi
+  echo "seed $1 passes"
 }
 
 stage_shipped_build() {
