@@ -53,6 +53,7 @@ async fn a_mistyped_directory_founds_no_cluster_also_at_its_second_start() {
 
     for _ in 0..2 {
         let node = beside(&store, alone(&mistyped)).await.unwrap();
+        assert_eq!(node.node().status().rebuilds, 0);
         tokio::select! {
             why = blocked(node.node()) => assert!(why.contains("would erase that data"), "{why}"),
             formed = node.bootstrap() => panic!("{formed:?}"),

@@ -139,7 +139,7 @@ pub(crate) async fn recover(
     if log.state().last.is_none() && newest.is_none() {
         if kept.is_some() {
             let engine_state = EngineState::default();
-            return Ok(Recovered { engine_state, rebuilt: true, is_paced, kept });
+            return Ok(Recovered { engine_state, rebuilt: false, is_paced, kept });
         }
         if stored.is_err() || machine.run(|it| it.holds_data()).await.map_err(stopped)?? {
             return Err(StartError::ForeignStore(UNREPLICATED));
