@@ -105,14 +105,16 @@ fn a_release_applies_the_entries_that_bridge_an_outage_like_the_present_code() {
     members.start(NEVER);
     members.processes[0].kill();
     let mut old = members.processes.remove(0);
-    // Each request has an idempotency key. Only the key of the first one has expired.
+    // Each request has an idempotency key. Only the key of the first one has expired, unless the
+    // cluster has begun with the rules of 0.1.2, under which an outage ages no key.
+    let last = if Old.hashes_requests() { "blue" } else { "grey" };
     for colour in ["green", "blue", "grey", "green"] {
         members.ask(&format!("2 PUT /kv/colour {colour}"));
     }
     old.start();
     members.processes.insert(0, old);
     for id in 1..=3 {
-        assert_eq!(members.ask(&format!("{id} GET /kv/colour"))[1], "grey", "member {id}");
+        assert_eq!(members.ask(&format!("{id} GET /kv/colour"))[1], last, "member {id}");
     }
 }
 
