@@ -6,7 +6,6 @@ use telegraph_service::testing::{free_port, text};
 use telegraph_system_tests::push::PushService;
 use telegraph_system_tests::remote::Host;
 use telegraph_system_tests::site::{Site, password};
-use telegraph_test_support::comes_true;
 
 use super::proxies::caddy;
 use super::remote::{open, site, unlock, write};
