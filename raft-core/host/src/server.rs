@@ -265,6 +265,10 @@ fn report_backup(gateway: &Gateway, notice: Notice<'_>) {
     match notice {
         Notice::Newest(time) => gateway.last_backup.set(time),
         Notice::Made { path, last } => tracing::info!(?path, %last, "made a backup"),
+        Notice::NoImage { why } => tracing::warn!(
+            why,
+            "this backup has the last snapshot and the log, which a restore applies again"
+        ),
         Notice::Failed { directory, error } => {
             tracing::error!(
                 ?directory,

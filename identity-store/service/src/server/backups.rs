@@ -25,6 +25,11 @@ pub(super) async fn run(plan: BackupPlan, node: Node, metrics: Arc<Metrics>) {
         Notice::Made { path, last } => {
             tracing::info!(target: LOG, path = %path.display(), %last, "a backup was made");
         }
+        Notice::NoImage { why } => tracing::warn!(
+            target: LOG,
+            why,
+            "this backup has the last snapshot and the log, which a restore applies again"
+        ),
         Notice::Failed { directory, error } => tracing::error!(
             target: LOG,
             directory = %directory.display(), error,

@@ -152,7 +152,7 @@ impl Archive {
         node: &Node,
         report: Report<'_>,
     ) -> Result<()> {
-        let backup = match begin(node).await {
+        let backup = match begin(node, report).await {
             Ok(backup) => backup,
             Err(why) => bail!("no current backup can be made: {why}"),
         };

@@ -59,6 +59,10 @@ pub enum Notice<'a> {
         path: &'a Path,
         last: Position,
     },
+    /// A backup has the last snapshot and the log instead of a fresh image.
+    NoImage {
+        why: &'a str,
+    },
     /// Reported once, until a backup succeeds.
     Failed {
         directory: &'a Path,
@@ -156,7 +160,7 @@ async fn make_if_due(
             return Ok(rest);
         }
     }
-    let backup = begin(node).await?;
+    let backup = begin(node, &*owner.report).await?;
     let time = clock::utc(clock::unix_ms()).format("%Y%m%dT%H%M%S").to_string();
     let path = schedule.directory.join(format!("{}{time}Z{}", owner.prefix, EXTENSION));
     let made = backup.save(&path).await.map_err(|error| error.to_string())?;
@@ -170,7 +174,10 @@ async fn make_if_due(
 }
 
 /// Begins a scheduled backup. An outdated or fenced replica must not displace good ones.
-pub(super) async fn begin(node: &Node) -> Result<PendingBackup, String> {
+pub(super) async fn begin(
+    node: &Node,
+    report: impl Fn(Notice<'_>),
+) -> Result<PendingBackup, String> {
     if node.is_fenced() {
         return Err(ReadError::Fenced.to_string());
     }
@@ -180,10 +187,7 @@ pub(super) async fn begin(node: &Node) -> Result<PendingBackup, String> {
         return Err(why.to_string());
     }
     if let Some(why) = backup.why_no_image() {
-        tracing::warn!(
-            why,
-            "this backup has the last snapshot and the log, which a restore applies again"
-        );
+        report(Notice::NoImage { why });
     }
     Ok(backup)
 }
