@@ -38,19 +38,21 @@ pack() {
   fi
 }
 
-# The roots for S3. On Debian, the CAs that were added to this machine stay out of the image.
+# The roots by which a manager verifies S3, and a client the push services.
+# On Debian, the CAs that were added to this machine stay out of the image.
 pack_roots() {
   local roots=(/usr/share/ca-certificates/mozilla/*.crt) licence=/usr/share/doc/ca-certificates/copyright
   [[ -f ${roots[0]} ]] || roots=(/etc/ssl/certs/ca-certificates.crt)
   [[ -f ${roots[0]} ]] || roots=(/etc/pki/tls/certs/ca-bundle.crt)
-  [[ -f ${roots[0]} ]] || { echo "without ca-certificates, the image needs AWS_CA_BUNDLE for S3" >&2; return; }
-  mkdir -p "$out/manager/etc/ssl/certs"
-  awk 1 "${roots[@]}" >"$out/manager/etc/ssl/certs/ca-certificates.crt"
-  [[ ! -f $licence ]] || gzip --no-name <"$licence" >"$out/manager/licences/CA-CERTIFICATES.gz"
+  [[ -f ${roots[0]} ]] || { echo "without ca-certificates, the image of the $1 needs $2" >&2; return; }
+  mkdir -p "$out/$1/etc/ssl/certs"
+  awk 1 "${roots[@]}" >"$out/$1/etc/ssl/certs/ca-certificates.crt"
+  [[ ! -f $licence ]] || gzip --no-name <"$licence" >"$out/$1/licences/CA-CERTIFICATES.gz"
 }
 
 pack manager telegraph-manager
-pack_roots
+pack_roots manager "AWS_CA_BUNDLE for S3"
 pack client telegraph
+pack_roots client "SSL_CERT_FILE for notifications"
 # The programs of earlier releases have no relay.
 [[ ! -e $built/telegraph-relay ]] || pack relay telegraph-relay
