@@ -21,9 +21,9 @@ unset "${!TELEGRAPH_@}"
 export TELEGRAPH_CREATED=$work TELEGRAPH_PATIENCE=240
 cd "$(dirname "$0")/.."
 source deploy/common.sh
-source deploy/drills.sh
-source deploy/stack-drills.sh
-source deploy/hosts.sh
+source deploy/tests/drills.sh
+source deploy/tests/stack-drills.sh
+source deploy/tests/hosts.sh
 # The fourth engine is outside the Swarm, and has the people.
 export DOCKER_HOST=unix://$lab/home/docker.sock
 addresses=$(address_of a),$(address_of b),$(address_of c)

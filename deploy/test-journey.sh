@@ -5,7 +5,7 @@
 #   deploy/test-journey.sh PROGRAMS [server] [compose] [swarm] [published]
 #
 # PROGRAMS is the directory of the built programs. It needs Docker, Compose and jq. The layout `server`
-# also needs root, systemd-nspawn, the programs of minio.sh, and in TELEGRAPH_DEBIAN a tree of Debian
+# also needs root, systemd-nspawn, the programs of tests/minio.sh, and in TELEGRAPH_DEBIAN a tree of Debian
 # with systemd and iproute2.
 # shellcheck disable=SC2317 # wait_until and the traps call these functions.
 set -euo pipefail
@@ -20,10 +20,10 @@ export TELEGRAPH_CREATED TELEGRAPH_CERTS=$TELEGRAPH_CREATED/certs
 export TELEGRAPH_STACK=telegraph-journey TELEGRAPH_SUBNET=10.95.0.0/24 TELEGRAPH_TAG=journey
 cd "$(dirname "$0")/.."
 source deploy/common.sh
-source deploy/drills.sh
-source deploy/stack-drills.sh
-source deploy/layouts.sh
-source deploy/minio.sh
+source deploy/tests/drills.sh
+source deploy/tests/stack-drills.sh
+source deploy/tests/layouts.sh
+source deploy/tests/minio.sh
 
 # Runs `telegraph` in a new container with a device's profile: `on DEVICE DOCKER_OPTION ARGUMENT...`.
 on() {

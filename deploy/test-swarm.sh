@@ -22,10 +22,10 @@ for argument in "$@"; do
   [[ $argument != --programs ]] || export TELEGRAPH_TAG=test
 done
 source "$(dirname "$0")/common.sh"
-source "$deploy/drills.sh"
-source "$deploy/stack-drills.sh"
-source "$deploy/hosts.sh"
-source "$deploy/minio.sh"
+source "$deploy/tests/drills.sh"
+source "$deploy/tests/stack-drills.sh"
+source "$deploy/tests/hosts.sh"
+source "$deploy/tests/minio.sh"
 
 kind=drill chosen=() is_json=''
 quick='forms rolling_update restart wiped_volume killed_leader no_names moved_client'
