@@ -2,6 +2,7 @@
 
 mod overview;
 pub(crate) mod remote;
+pub(crate) mod rest_body;
 pub(crate) mod safekeeping;
 pub(crate) mod staying;
 
@@ -23,6 +24,7 @@ use telegraph_sdk::error::EXIT_CODES;
 use telegraph_sdk::options::Options;
 
 use crate::cli::remote::BrowsersAction;
+use crate::cli::rest_body::RestCall;
 use crate::cli::safekeeping::{Deletion, Safekeeping};
 use crate::cli::staying::{OnlineSettings, PageSettings, RunSettings, ScreenSettings};
 
@@ -273,6 +275,9 @@ pub(crate) enum Command {
     Man,
     /// Prints the JSON Schema of the lines on the profile's socket.
     Schema,
+    /// Prints the JSON body for a call of the server's REST API, for curl.
+    #[command(subcommand)]
+    RestBody(RestCall),
 }
 
 #[derive(Debug, Clone, Args)]

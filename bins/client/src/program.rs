@@ -118,6 +118,7 @@ async fn dispatch(version: &'static str) -> Result<u8, CommandError> {
         }
         Command::Browsers { action } => browsers::run(options, action, global.json).await?,
         _ if !Profile::has_account(&options.profile) => return Err(ClientError::NoAccount.into()),
+        Command::RestBody(call) => access::rest_body(global, options, call).await?,
         Command::Run(settings) => return Box::pin(stay_online(global, options, settings)).await,
         Command::Chat { screen, run } => {
             telegraph_screen::check(&options.profile)?;

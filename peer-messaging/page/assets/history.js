@@ -3,14 +3,18 @@
 // keep that one where it is.
 
 import {
-  coalesce, fetchPart, formats, markTabStop, report, signal, template, timeOf,
+  coalesce, fetchPart, formats, markTabStop, report, signal, template, timeOf, toPart,
 } from './display.js';
 import { patchById } from './patch.js';
+import * as pieces from './pieces.js';
 import { $, $$, call, isRemote, isTouched } from './session.js';
 
 /** Number of messages from an end of those held at which more are fetched. */
 const MARGIN = 25;
 const GROUP_MS = 60000;
+/** Time without a sign of the user after which nothing counts as seen. The TUI has the same. */
+const ATTENTION_MS = 120000;
+const SIGNS = ['keydown', 'input', 'click', 'pointerdown', 'pointermove', 'wheel', 'focus'];
 
 /** State of the conversation as the program reports it, with `query`, `reveal` and `divider`. */
 export let open = {};
@@ -18,6 +22,7 @@ export let open = {};
 let turn = 0;
 let showing;
 let isAtEnd = true;
+let lastSign = Date.now();
 /** Scroll position that is accounted for. Any other is the work of the user. */
 let knownTop = 0;
 /** Place of the view's upper edge in the window that is accounted for. */
@@ -40,8 +45,10 @@ function middleRow() {
   return visible[visible.length >> 1];
 }
 
+const isUserNear = () => Date.now() - lastSign < ATTENTION_MS;
+
 export const isAttended = () => !arriving && !document.hidden && document.hasFocus()
-  && !$('dialog').open && $('#scroller').checkVisibility();
+  && isUserNear() && !$('dialog').open && $('#scroller').checkVisibility();
 
 /** Adds what depends on the time zone or on this page: dividers, groups, the tab stop. */
 function decorate(parts) {
@@ -135,6 +142,12 @@ function settle() {
   markShown().catch(report);
 }
 
+/** Repeats a read mark or a picture whose request has failed. */
+export function retry() {
+  readPosition();
+  settle();
+}
+
 const markShown = coalesce(async () => {
   const isSeen = isAttended() && !(isAtEnd && open.hasNewer);
   const unread = isSeen ? visibleRows().filter((it) => it.matches('.unread')) : [];
@@ -150,8 +163,8 @@ export const refresh = coalesce(async () => {
   readPosition();
   const [own, { whom, query, reveal }, askedAt] = [turn, open, Date.now()];
   const at = isAtEnd ? undefined : middleRow()?.dataset.at;
-  const parts = await fetchPart('conversation', { whom, query, reveal, at });
-  if (own !== turn) return;
+  const parts = toPart(await pieces.fetchChanged('conversation', { whom, query, reveal, at }));
+  if (own !== turn) return pieces.forget('conversation');
   if (stateOf(parts).isDeleted) return close();
   readPosition();
   offsetBanners();
@@ -181,6 +194,7 @@ export function show({ whom, at, query, reveal }) {
     const divider = at && state.whom === open.whom ? open.divider : state.firstUnread;
     open = { ...state, query, reveal, divider, askedAt, target: at };
     turn++;
+    pieces.forget('conversation');
     $('#welcome').hidden = true;
     $('#conversation').hidden = false;
     $('#app').classList.add('chatting');
@@ -208,6 +222,7 @@ export function close() {
   const { whom } = open;
   turn++;
   open = {};
+  pieces.forget('conversation');
   for (const part of $$('#heading, #standing, #messages, #delay')) part.replaceChildren();
   showPictures(document);
   $('#welcome').hidden = false;
@@ -236,7 +251,14 @@ function onScroll() {
   settle();
 }
 
+function onSign() {
+  const wasAway = !isUserNear();
+  lastSign = Date.now();
+  if (wasAway) settle();
+}
+
 export function install() {
+  for (const type of SIGNS) addEventListener(type, onSign);
   $('#scroller').addEventListener('scroll', onScroll);
   $('#scroller').addEventListener('load', settle, true);
   new ResizeObserver(settle).observe($('#scroller'));

@@ -4,13 +4,14 @@ import { installActions, showRoot } from './actions.js';
 import { askForPassword, remember } from './bookmark.js';
 import * as composer from './composer.js';
 import {
-  closeDialog, coalesce, fetchHtml, insist, markTabStop, report, toPart, wordTimes,
+  closeDialog, coalesce, insist, markTabStop, report, toPart, wordTimes,
 } from './display.js';
 import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { installKeys } from './keys.js';
 import * as pairing from './pairing.js';
 import { patchById } from './patch.js';
+import * as pieces from './pieces.js';
 import { notify, showOffer } from './preferences.js';
 import * as push from './push.js';
 import { $, $$, call, connect, isRemote, isTouched, pause, proxyTexts } from './session.js';
@@ -39,7 +40,7 @@ function showUnread({ unread, text }) {
 }
 
 const refreshList = coalesce(async () => {
-  const html = await fetchHtml('list', { whom: timeline.open.whom });
+  const html = await pieces.fetchChanged('list', { whom: timeline.open.whom });
   const state = `${new Date().toDateString()} ${timeline.open.whom} ${html}`;
   if (state === listed) return;
   listed = state;
@@ -55,10 +56,15 @@ const refreshList = coalesce(async () => {
   patchById(parts);
 });
 
-function refresh() {
+/** Fetches the parts again, except those that the digests of an event show to be current. */
+function refresh({ digests } = {}) {
   if (!isOpen) return;
+  wordTimes(document, '[data-format=ago]');
+  const isCurrent = pieces.isCurrent('conversation', digests);
+  const conversation = isCurrent ? timeline.retry() : timeline.refresh();
+  const list = () => pieces.isCurrent('list', digests) || refreshList();
   // The list comes last: it shows the drafts, and the open conversation is more urgent.
-  Promise.all([composer.flush(), timeline.refresh()]).finally(refreshList).catch(report);
+  Promise.all([composer.flush(), conversation]).finally(list).catch(report);
 }
 
 function announce(arrival) {
@@ -83,6 +89,7 @@ function wipe() {
   $('#root').replaceChildren();
   journal.settled().then(journal.close);
   composer.close();
+  pieces.forgetAll();
   if (!isRemote) return;
   pairing.forgetCredential();
   call('lock', {}).then(reload, () => {});
@@ -152,7 +159,7 @@ function onEvent(event) {
   if (event.arrival) announce(event.arrival);
   else if ('unread' in event) starting.then(() => showUnread(event));
   else if ('status' in event) starting.then(() => $('#status')?.replaceChildren(event.status));
-  else if (!('epoch' in event)) refresh();
+  else if (!('epoch' in event)) refresh(event);
   else if (epoch === undefined) starting = start().catch(report);
   else if (epoch !== event.epoch) reload();
   else if (isWiped) call('lock', {}).catch(reload);

@@ -20,6 +20,8 @@ export const forgetCredential = () => store(storedKey());
 
 export const hasLink = () => location.hash.startsWith('#pair=');
 
+const dropLink = () => history.replaceState(null, '', '/');
+
 const tokenOf = (link) => /pair=([0-9a-f]{32})/.exec(link.replace(/\s/g, '').toLowerCase())?.[1];
 
 /** Returns the program's answer to a token or a key, or nothing if that is not valid. */
@@ -54,8 +56,9 @@ export async function openLink() {
     throw error;
   }));
   $('#disconnected').hidden = true;
-  history.replaceState(null, '', '/');
+  // A valid link stays in the address until it is used, so that it outlasts a reload.
   if (form) showForm(form, link);
+  else dropLink();
   return Boolean(form);
 }
 
@@ -75,6 +78,7 @@ async function tryPassword(form, secret) {
   }
   const { key, credential } = await response.json();
   store(key ?? secret, credential);
+  dropLink();
   signal('outdated');
 }
 
@@ -96,6 +100,11 @@ export function changePassword(form) {
   changing = call('password', bodyOf(form)).then(async (response) => {
     sessionStorage.notice = await response.text();
     signal('outdated');
+  }).catch((error) => {
+    // If the change has taken effect all the same, the page locks without a further answer.
+    const isUnsure = !error.code || error.code === 'error-password-unsure';
+    if (isUnsure) sessionStorage.notice = form.dataset.unsure;
+    throw error;
   });
   return changing;
 }

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use telegraph_interface::commands::files::automatic;
 use telegraph_interface::text::language::Phrase;
 use telegraph_interface::view::online::Online;
+use telegraph_interface::{CommandError, output};
 use telegraph_sdk::client::Client;
 use telegraph_sdk::client::invitation::{ClusterLink, Invitation};
 use telegraph_sdk::error::ClientError;
@@ -23,8 +24,10 @@ use telegraph_web::remote::RemoteUrl;
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::browsers::Browsers;
 use crate::push::services::PushServices;
 use crate::visitor::Visitor;
+use crate::visitor::watched::Watched;
 
 /// Interval at which the time of the lock and the end of the session are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -146,6 +149,10 @@ pub(super) struct App {
     invitation: watch::Sender<Option<ClusterLink>>,
     /// Setting of the next client.
     pub(super) uses_relay: AtomicBool,
+    /// What the local page has in view.
+    pub(super) watched: Watched,
+    /// Notice of revoked browsers, which the next client shows.
+    revoked: watch::Sender<Option<Phrase>>,
     is_closing: AtomicBool,
     last_input_unix_ms: AtomicU64,
 }
@@ -199,6 +206,8 @@ impl App {
             link: watch::Sender::default(),
             quit: CancellationToken::new(),
             settings,
+            watched: Watched::default(),
+            revoked: watch::Sender::default(),
             is_closing: AtomicBool::new(false),
             last_input_unix_ms: AtomicU64::new(0),
         }
@@ -272,8 +281,43 @@ impl App {
     pub(super) async fn start(&self, client: Client, is_locked: bool) -> Result<(), ClientError> {
         let Settings { listen, advertise, .. } = self.settings;
         client.set_relay(self.uses_relay.load(Ordering::SeqCst));
-        self.show(Box::pin(Online::start(client, listen, advertise)).await?, is_locked);
+        self.follow_key(&client, None).await?;
+        let online = Box::pin(Online::start(client, listen, advertise)).await?;
+        if let Some(notice) = self.revoked.send_replace(None) {
+            online.warn("browsers-revoked", notice);
+        }
+        self.show(online, is_locked);
         if self.is_closing.load(Ordering::SeqCst) { self.leave().await } else { Ok(()) }
+    }
+
+    /// Revokes the browsers of a former key, except the one called `spared`.
+    pub(super) async fn follow_key(
+        &self,
+        client: &Client,
+        spared: Option<String>,
+    ) -> Result<(), ClientError> {
+        let accounts = client.own_accounts().await?;
+        self.revoke(move |all| all.follow_key(&accounts, spared.as_deref())).await;
+        Ok(())
+    }
+
+    /// Revokes browsers for a new key, and reports that. A full disk must not keep the user out.
+    pub(super) async fn revoke(
+        &self,
+        work: impl FnOnce(&Browsers) -> Result<Option<Phrase>, CommandError> + Send + 'static,
+    ) {
+        match Browsers::of(&self.profile).run("", |all, _| work(all)).await {
+            Ok(None) => {}
+            Ok(Some(notice)) => {
+                output::note(&notice.to_string());
+                self.revoked.send_replace(Some(notice));
+            }
+            Err(error) => tracing::error!(
+                %error,
+                "failed to compare the paired browsers with the account's key; if you have changed \
+                 it, run `telegraph browsers revoke --all`"
+            ),
+        }
     }
 
     /// Leaves for good: a login that is under way does not stay online either.

@@ -6,6 +6,7 @@
 //! They all block.
 
 mod attempts;
+mod new_key;
 pub(crate) mod record;
 
 use std::fs::{self, File};
@@ -78,7 +79,9 @@ impl Browsers {
         let (_lock, mut count) = (self.lock()?, 0);
         for id in self.ids()? {
             match self.get(&id)? {
-                Some(other) if !other.is_called(name) => count += 1,
+                Some(other) if !other.is_called(name) => {
+                    count += usize::from(other.issued.is_none())
+                }
                 // A key that was never used may have been lost on its way to the browser.
                 Some(other) if other.last_used_unix_ms.is_some() || parent == Some(&id) => {
                     return Err(CommandError::usage(phrase!("error-browser-taken", name)));
@@ -137,7 +140,8 @@ impl Browsers {
     /// cannot be removed.
     pub fn revoke(&self, name: &str) -> Result<()> {
         let _lock = self.lock()?;
-        self.remove(&self.id_of(name)?)
+        self.id_of(name)?;
+        self.remove_named(name, &[])
     }
 
     /// Works like [`Browsers::revoke`], and also revokes those of [`Browsers::paired_through`],
@@ -153,7 +157,7 @@ impl Browsers {
             }
         }
         // This one is last, so that an interrupted call can be repeated.
-        self.remove(&id).map(|()| names)
+        self.remove_named(name, &[]).map(|()| names)
     }
 
     /// Revokes every browser and link. Fails if a file cannot be removed.
@@ -168,33 +172,46 @@ impl Browsers {
         Ok(written.map_err(failed(&file))?)
     }
 
-    /// Returns the browser with a key of this hash. A damaged file admits nobody.
+    /// Returns the browser with a key of this hash, if that is valid.
     pub(crate) fn get(&self, id: &str) -> Result<Option<Browser>> {
+        Ok(self.read(id)?.filter(|it| self.is_valid(it)))
+    }
+
+    /// A damaged file admits nobody.
+    fn read(&self, id: &str) -> Result<Option<Browser>> {
         let file = self.file(id);
         let bytes = match fs::read(&file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             read => read.map_err(failed(&file))?,
         };
-        Ok(serde_json::from_slice(&bytes).ok().filter(|it| self.is_valid(it)))
+        Ok(serde_json::from_slice(&bytes).ok())
     }
 
     fn is_valid(&self, browser: &Browser) -> bool {
+        let is_unused =
+            |id| matches!(self.read(id), Ok(Some(it)) if it.last_used_unix_ms.is_none());
+        if !browser.issued.as_deref().is_none_or(is_unused) {
+            return false;
+        }
+
         let age_ms = unix_ms().abs_diff(browser.created_unix_ms);
         let is_of_account = || self.username().as_ref() == Some(&browser.username);
         if let Some(enrolment) = &browser.enrolment {
-            return age_ms < ENROLMENT_LIFETIME_MS
-                && (check_empty(&self.profile).is_ok()
-                    || (enrolment.has_begun && is_of_account()));
+            // A link that has made the account needs its password, and is its owner's only way in.
+            let may_create = age_ms < ENROLMENT_LIFETIME_MS && browser.issued.is_none();
+            return (enrolment.has_begun && is_of_account())
+                || (may_create && check_empty(&self.profile).is_ok());
         }
         let has_maker = || browser.ancestors.last().is_none_or(|it| self.file(it).exists());
         (browser.paired || (age_ms < LINK_LIFETIME_MS && has_maker())) && is_of_account()
     }
 
-    /// Returns the browsers and the valid links with their ids, oldest first.
+    /// Returns the browsers and the valid links with their ids, oldest first. A key stands for
+    /// the link that has issued it.
     pub(crate) fn all(&self) -> Result<Vec<(String, Browser)>> {
         let mut all = Vec::new();
         for id in self.ids()? {
-            all.extend(self.get(&id)?.map(|it| (id, it)));
+            all.extend(self.get(&id)?.filter(|it| it.issued.is_none()).map(|it| (id, it)));
         }
         all.sort_by_key(|(_, it)| it.created_unix_ms);
         Ok(all)
@@ -279,6 +296,16 @@ impl Browsers {
         let file = self.file(id);
         let removed = RealDisk.remove(&file).and_then(|()| RealDisk.sync_dir(&self.folder));
         Ok(removed.map_err(failed(&file))?)
+    }
+
+    /// Removes the links and keys of one browser, except those with the ids in `kept`.
+    fn remove_named(&self, name: &str, kept: &[&str]) -> Result<()> {
+        for id in self.ids()? {
+            if !kept.contains(&&*id) && self.read(&id)?.is_some_and(|it| it.is_called(name)) {
+                self.remove(&id)?;
+            }
+        }
+        Ok(())
     }
 
     fn file(&self, id: &str) -> PathBuf {

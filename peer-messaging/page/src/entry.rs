@@ -22,6 +22,7 @@ use telegraph_sdk::profile::Profile;
 use telegraph_sdk::trust::Trust;
 
 use crate::app::{App, Open};
+use crate::browsers::Browsers;
 use crate::failure::{Failure, Outcome};
 
 /// Pause before a stored password is tried again. It keeps below the managers' limit on logins.
@@ -125,11 +126,11 @@ async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(
             && client.profile().vault()?.is_some_and(|it| it.is_unconfirmed()))
     {
         let invitation = form.invitation.clone().filter(|code| !code.0.is_empty());
-        let enrolled = match link {
+        client.keep_code_of_registration().await;
+        match link {
             Some(link) => client.register_at(&username, &password, link).await?,
             None => client.register_invited(&username, &password, invitation).await?,
         };
-        client.keep_recovery_code(&enrolled).await?;
     } else if form.way == Way::Recover {
         let code = RecoveryCode::parse(form.code.as_ref().map_or("", |it| &it.0))?;
         recovered = Some(match form.new_key {
@@ -138,6 +139,9 @@ async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(
             }
             false => client.recover(Some(&username), &code, &password).await?,
         });
+        if form.new_key {
+            app.revoke(Browsers::revoke_for_new_key).await;
+        }
     }
     let login = client.login(Some(&username), &password).await;
     if login.is_err() && form.way == Way::Register {
@@ -169,6 +173,7 @@ async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(
 pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientError> {
     let options = app.options.lock().await;
     if let Some(online) = app.current().online {
+        online.client.settle_password().await?;
         return online.client.check_password(password).await.map(|()| app.open(online));
     }
     start(app, open_profile(options.clone()).await?, password, false).await
@@ -200,7 +205,8 @@ pub(super) async fn start(
 ) -> Result<(), ClientError> {
     match resume(app, &client, password, is_locked).await {
         Err(ClientError::Unconfirmed(name)) => {
-            client.keep_recovery_code(&client.register(&name.parse()?, password).await?).await?
+            client.keep_code_of_registration().await;
+            client.register(&name.parse()?, password).await?;
         }
         // The end of the session may have come with a new password.
         Err(ClientError::WrongPassword) if !client.whoami().await?.logged_in => {}

@@ -58,7 +58,7 @@ fn field(code: &str) -> Option<&'static str> {
         "error-fingerprint" | "error-other-authority" => "fingerprint",
         "error-name" | "error-name-taken" => "username",
         "error-recovery-code" | "error-wrong-code" | "error-not-a-code" => "code",
-        "error-same-password" | "error-other-password" => "password",
+        "error-same-password" | "error-other-password" | "error-needs-password" => "password",
         "error-invitation-needed" => "invitation",
         _ => return None,
     })

@@ -20,12 +20,10 @@ use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use futures_util::{StreamExt, stream};
 use maud::Markup;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use telegraph_interface::CommandError;
 use telegraph_interface::commands::Request;
 use telegraph_interface::text::language::{phrase, t};
-use telegraph_interface::text::time::parse_duration;
 use telegraph_web::Site;
 use telegraph_web::remote::RemoteServer;
 use tokio::sync::mpsc;
@@ -38,13 +36,6 @@ use crate::remote::preview::Previews;
 use crate::server::{self, Event};
 use crate::visitor::{Visitor, Visitors};
 use crate::{entry, files, routes, view};
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct OwnSettings {
-    display_name: String,
-    lock_after: String,
-}
 
 pub(super) async fn bind(remote: &Remote) -> Result<RemoteServer, CommandError> {
     let address = remote.listen;
@@ -110,14 +101,14 @@ fn router(app: Arc<App>) -> Router {
         .route("/request", post(request))
         .route("/begin", post(routes::begin))
         .route("/decline", post(routes::decline))
-        .route("/revoke-browser", post(routes::revoke_browser))
+        .route("/revoke-browser", post(account::revoke_browser))
         .route("/pair-browser", post(account::pair_browser))
         .route("/password", post(account::change_password))
         .route("/confirm-code", post(entry::confirm_code))
         .route("/push", post(notifier::state))
         .route("/subscribe", post(notifier::subscribe))
         .route("/unsubscribe", post(notifier::unsubscribe))
-        .route("/settings", post(save_settings))
+        .route("/settings", post(account::save_settings))
         .route("/focus", post(focus))
         .route("/survey", post(async |Open(it)| it.survey().await))
         .route("/dismiss", post(async |Open(it)| it.dismiss_warnings()))
@@ -165,36 +156,16 @@ async fn focus(visitor: Extension<Visitor>, Open(online): Open, Json(it): Json<r
     online.focus_for(&visitor.id, it.whom);
 }
 
-async fn save_settings(
-    State(app): State<Arc<App>>,
-    visitor: Extension<Visitor>,
-    Open(online): Open,
-    Json(new): Json<OwnSettings>,
-) -> Outcome<Json<Value>> {
-    let seconds =
-        parse_duration(&new.lock_after).map_err(|_| Failure::of(phrase!("not-a-duration")))?;
-    visitor.record_input();
-    let saving = visitor.all.browsers.run(&visitor.id, move |browsers, id| {
-        browsers.update(id, |it| it.lock_after_seconds = Some(seconds))
-    });
-    saving.await.map_err(Failure)?;
-    if online.messenger.display_name()? != new.display_name {
-        online.messenger.set_display_name(new.display_name).await?;
-        app.reload();
-    }
-    Ok(Json(json!({ "reload": true })))
-}
-
 /// Streams the events of the local page, for as long as the secrets of the request hold. The epoch
 /// of a locked browser is always `"locked"`, so that no reload interrupts its unlocking.
 async fn events(State(app): State<Arc<App>>, visitor: Extension<Visitor>) -> Response {
     let (page, mut queue) = mpsc::channel(1);
     let (replaced, is_locked) = (visitor.begin_stream(), visitor.open().is_none());
-    let mut stages = app.stage.subscribe();
+    let watched = visitor.shared.watched.clone();
     tokio::spawn(async move {
         let epoch = |it: u64| if is_locked { json!("locked") } else { json!(it) };
         let reporting =
-            routes::follow(&mut stages, &page, |it| (epoch(it.remote_epoch), is_locked));
+            routes::follow(&app, &watched, &page, |it| (epoch(it.remote_epoch), is_locked));
         replaced.run_until_cancelled(reporting).await;
         replaced.cancel();
     });

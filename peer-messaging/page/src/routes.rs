@@ -18,6 +18,7 @@ use telegraph_interface::commands::{Request, Response};
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_interface::view::online::{Arrival, Online};
 use telegraph_interface::view::timeline::attributed;
+use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::invitation::ClusterLink;
 use tokio::sync::mpsc;
 
@@ -25,6 +26,7 @@ use crate::app::{App, Open, Stage};
 use crate::browsers::Browsers;
 use crate::failure::{Failure, Outcome, wording};
 use crate::visitor::Visitor;
+use crate::visitor::watched::Watched;
 use crate::{bookmark, entry, files, invitation, view};
 
 /// Minimum time between two reports of a change.
@@ -124,17 +126,19 @@ async fn quit(State(app): State<Arc<App>>) -> StatusCode {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Revocation {
-    whom: String,
+    pub(super) whom: String,
+    /// Only a remote browser has to give it.
+    pub(super) password: Option<Secret>,
     /// Whether the browsers that it has paired go, too. The one that asks is never among them.
     #[serde(default)]
-    with_paired: bool,
+    pub(super) with_paired: bool,
 }
 
 pub(super) async fn revoke_browser(
     State(app): State<Arc<App>>,
     Open(_): Open,
     visitor: Option<Extension<Visitor>>,
-    Json(Revocation { whom: name, with_paired }): Json<Revocation>,
+    Json(Revocation { whom: name, with_paired, .. }): Json<Revocation>,
 ) -> Outcome<Json<Value>> {
     if with_paired {
         let own = visitor.map(|it| it.browser.name.clone());
@@ -151,23 +155,25 @@ pub(super) async fn decline(State(app): State<Arc<App>>, Open(_): Open) {
     app.set_invitation(None);
 }
 
-/// Streams `{epoch}` first and when it changes, `{}` for any other change, and `{arrival}`.
-/// A locked page gets `{unread}` in place of `{}`, and `{status}`: whether messages arrive.
+/// Streams `{epoch}` first and when it changes, `{arrival}`, `{}` for a change in the store, and
+/// `{digests}` when something else may have changed (`view/pieces.rs`).
+/// A locked page gets `{unread}` in place of changes, and `{status}`: whether messages arrive.
 async fn events(State(app): State<Arc<App>>) -> axum::response::Response {
     let (page, mut queue) = mpsc::channel(1);
-    let mut stages = app.stage.subscribe();
     tokio::spawn(async move {
-        follow(&mut stages, &page, |it| (it.epoch.into(), it.is_locked)).await;
+        follow(&app, &app.watched, &page, |it| (it.epoch.into(), it.is_locked)).await;
     });
     telegraph_web::events(stream::poll_fn(move |context| queue.poll_recv(context)))
 }
 
 /// Reports until the page has gone. `view` returns its epoch, and whether it is locked.
 pub(super) async fn follow(
-    stages: &mut tokio::sync::watch::Receiver<Stage>,
+    app: &App,
+    watched: &Watched,
     page: &mpsc::Sender<Value>,
     view: impl Fn(&Stage) -> (Value, bool),
 ) {
+    let mut stages = app.stage.subscribe();
     while !page.is_closed() {
         let stage = stages.borrow_and_update().clone();
         let (epoch, is_locked) = view(&stage);
@@ -175,7 +181,7 @@ pub(super) async fn follow(
             let _ = page.send(json!({ "epoch": epoch })).await;
             let news = async {
                 match &stage.online {
-                    Some(online) => report(online, is_locked, page).await,
+                    Some(online) => report(app, watched, online, is_locked, page).await,
                     None => std::future::pending().await,
                 }
             };
@@ -194,13 +200,28 @@ pub(super) async fn follow(
 }
 
 /// Reports for ever. A locked page learns only that a message has come, and how many are unread.
-async fn report(online: &Online, is_locked: bool, page: &mpsc::Sender<Value>) {
+async fn report(
+    app: &App,
+    watched: &Watched,
+    online: &Online,
+    is_locked: bool,
+    page: &mpsc::Sender<Value>,
+) {
     let changes = async {
         if is_locked {
             return count_unread(online, page).await;
         }
         let mut changes = online.changes.subscribe();
-        while page.send(json!({})).await.is_ok() {
+        let mut reported = None;
+        loop {
+            // Most signals, such as that of each heartbeat, change nothing that the page shows.
+            let cursor = online.messenger.last_cursor();
+            let event = if reported.replace(cursor) == Some(cursor) {
+                json!({ "digests": view::digests(app, online, watched).await })
+            } else {
+                json!({})
+            };
+            let _ = page.send(event).await;
             tokio::time::sleep(CHANGE_INTERVAL).await;
             let _ = changes.changed().await;
         }

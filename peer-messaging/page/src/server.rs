@@ -35,6 +35,7 @@ pub(super) const ASSETS: &[(&str, &str)] = assets!(
     "journal.js",
     "keys.js",
     "pairing.js",
+    "pieces.js",
     "player.js",
     "preferences.js",
     "push.js",

@@ -12,18 +12,20 @@ mod invitation;
 mod list;
 mod menu;
 mod message;
+mod pieces;
 pub(super) mod remote;
 mod widgets;
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::{FromRequest, Path, Query, Request, State};
 use axum::http::Method;
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use maud::{Markup, html};
 use serde::Deserialize;
+use serde_json::{Value, json};
 use telegraph_interface::opening::recovery::recovery_command;
 use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::language::phrase;
@@ -36,6 +38,9 @@ use crate::failure::{Failure, Outcome};
 use crate::invitation::take_over;
 pub(super) use crate::view::gate::returning;
 pub(super) use crate::view::list::unread;
+use crate::view::pieces::Pieces;
+use crate::visitor::Visitor;
+use crate::visitor::watched::{Place, Watched};
 
 /// Parameters of any part. The page posts them, because proxies write URLs to their logs.
 #[derive(Default, Deserialize)]
@@ -56,6 +61,8 @@ pub(super) struct Parameters {
     /// Places of the chosen group and skin tone of emoji.
     group: usize,
     tone: usize,
+    /// Ids of the pieces that the page has.
+    known: Option<Vec<String>>,
 }
 
 impl<S: Send + Sync> FromRequest<S> for Parameters {
@@ -96,34 +103,65 @@ pub(super) async fn open(app: &App, online: &Online, lock_after_ms: u128) -> Out
 pub(super) async fn list(
     State(app): State<Arc<App>>,
     Open(online): Open,
+    visitor: Option<Extension<Visitor>>,
     it: Parameters,
-) -> Outcome<Markup> {
-    let (mut all, own) = (online.conversations().await?, online.client.link().await?.username);
-    // A conversation that was just begun has nothing yet by which the store would list it.
-    if !all.iter().any(|row| row.whom() == it.whom) {
-        let begun = online.messenger.conversation(&it.whom).await;
-        all.extend(begun.map(|it| ConversationRow::of(&online.messenger, &it)));
-    }
-    Ok(html! {
-        div #list data-unread=(unread(&all)) { (list::conversations(&online, &all)) }
-        div #people { (list::people(&online, &all, own.as_str())) }
-        div #warnings {
-            @if let Some(link) = app.invitation().and_then(|it| it.invitation()) {
-                (invitation::banner(&link, &all))
-            }
-            (list::warnings(&online))
-        }
-    })
+) -> Outcome<Response> {
+    watched(&app, visitor).send_modify(|place| place.whom.clone_from(&it.whom));
+    Ok(render_list(&app, &online, &it.whom).await?.answer(it.known.as_deref()))
 }
 
-pub(super) async fn conversation(Open(online): Open, mut it: Parameters) -> Outcome<Markup> {
+pub(super) async fn conversation(
+    State(app): State<Arc<App>>,
+    Open(online): Open,
+    visitor: Option<Extension<Visitor>>,
+    mut it: Parameters,
+) -> Outcome<Response> {
     if let (Some(number), "") = (it.at, &*it.whom) {
         it.whom = online.messenger.message(number).await?.with.to_string();
     }
-    let position =
-        it.at.map_or(if it.unread { Position::Unread } else { Position::End }, Position::Message);
-    let timeline = Timeline::load(&online.messenger, &it.whom, position, it.reveal).await?;
-    Ok(conversation::render(&online, &timeline, &it.query))
+    let place = Place { whom: it.whom, at: it.at, reveal: it.reveal, query: it.query };
+    watched(&app, visitor).send_replace(place.clone());
+    let start = if it.unread { Position::Unread } else { Position::End };
+    Ok(render_conversation(&online, &place, start).await?.answer(it.known.as_deref()))
+}
+
+/// Returns the digests of what a page would get if it asked again. A part that fails has none.
+pub(super) async fn digests(app: &App, online: &Online, watched: &Watched) -> Value {
+    let place = watched.borrow().clone();
+    let list = render_list(app, online, &place.whom).await;
+    let conversation = render_conversation(online, &place, Position::End).await;
+    let [list, conversation] = [list, conversation].map(|it| Some(it.ok()?.digest()));
+    json!({ "list": list, "conversation": conversation })
+}
+
+fn watched(app: &App, visitor: Option<Extension<Visitor>>) -> Watched {
+    visitor.as_ref().map_or(&app.watched, |it| &it.shared.watched).clone()
+}
+
+async fn render_list(app: &App, online: &Online, whom: &str) -> Outcome<Pieces> {
+    let (mut all, own) = (online.conversations().await?, online.client.link().await?.username);
+    // A conversation that was just begun has nothing yet by which the store would list it.
+    if !all.iter().any(|row| row.whom() == whom) {
+        let begun = online.messenger.conversation(whom).await;
+        all.extend(begun.map(|it| ConversationRow::of(&online.messenger, &it)));
+    }
+    Ok(Pieces(vec![
+        html! { div #list data-unread=(unread(&all)) { (list::conversations(online, &all)) } },
+        html! { div #people { (list::people(online, &all, own.as_str())) } },
+        html! { div #warnings {
+            @if let Some(link) = app.invitation().and_then(|it| it.invitation()) {
+                (invitation::banner(&link, &all))
+            }
+            (list::warnings(online))
+        } },
+    ]))
+}
+
+/// `start` holds unless the place names a message.
+async fn render_conversation(online: &Online, place: &Place, start: Position) -> Outcome<Pieces> {
+    let position = place.at.map_or(start, Position::Message);
+    let timeline = Timeline::load(&online.messenger, &place.whom, position, place.reveal).await?;
+    Ok(conversation::render(online, &timeline, &place.query))
 }
 
 pub(super) async fn dialog(

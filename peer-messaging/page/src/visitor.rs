@@ -3,6 +3,8 @@
 //! A request bears `KEY.CREDENTIAL`. The key is lasting, and says which browser this is. The
 //! credential is the answer to the password, and exists only in memory.
 
+pub(super) mod watched;
+
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,6 +18,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::browsers::{Browser, Browsers, hash, new_secret};
+use crate::visitor::watched::Watched;
 
 /// Interval at which running requests learn of a revocation, a lock or a new password.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -47,6 +50,7 @@ pub(super) struct Shared {
     pub(super) connections: Arc<Semaphore>,
     /// Held during an attempt at the password.
     pub(super) attempt: Semaphore,
+    pub(super) watched: Watched,
 }
 
 /// Access of a browser, from its password to its lock.
@@ -76,6 +80,7 @@ impl Default for Shared {
             revoked: CancellationToken::new(),
             connections: Arc::new(Semaphore::new(PROTECTED_CONNECTIONS)),
             attempt: Semaphore::new(1),
+            watched: Watched::default(),
         }
     }
 }
@@ -93,14 +98,18 @@ impl Visitors {
         let (key, credential) = secrets.split_once('.').unwrap_or((secrets, ""));
         let (id, now) = (hash(key), unix_ms());
         let Some(browser) = self.browsers.get(&id)? else { return Ok(None) };
+        if browser.paired && browser.last_used_unix_ms.is_none() {
+            // The link has to end before this request is answered. The next one repeats a failure.
+            let _ = self.browsers.record_use(&id);
+        }
+
         let mut states = self.states();
         let state = states.entry(id.clone()).or_default();
         state.lock_if(&id, |it| !it.holds(self.lock_after(&browser)));
         if browser.paired && now.abs_diff(state.use_recorded_unix_ms) >= USE_INTERVAL_MS {
             state.use_recorded_unix_ms = now;
             let (browsers, id) = (self.browsers.clone(), id.clone());
-            let record = move || browsers.update(&id, |it| it.last_used_unix_ms = Some(now));
-            tokio::task::spawn_blocking(record);
+            tokio::task::spawn_blocking(move || browsers.record_use(&id));
         }
         let unlocked = state.unlocked.clone().filter(|it| it.credential_hash == hash(credential));
         Ok(Some(Visitor { all: self.clone(), id, browser, shared: state.shared.clone(), unlocked }))

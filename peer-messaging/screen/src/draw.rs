@@ -55,7 +55,7 @@ impl Chat {
         frame.render_widget(candidates.style(self.palette.accent), offered);
         self.draw_composer(frame, composer, typed);
         let elsewhere =
-            self.listed().0.iter().any(|it| it.unread > 0 && !it.muted && it.whom() != self.whom());
+            self.listed().0.iter().any(|it| it.wants_attention() && it.whom() != self.whom());
         let keys =
             [Action::Help, Action::Quit, if elsewhere { Action::Unread } else { Action::People }];
         frame.render_widget(
@@ -119,10 +119,11 @@ impl Chat {
         let first = (index + 1).saturating_sub(usize::from(inner.height / 2));
         for ((at, it), row) in all.into_iter().enumerate().skip(first).zip(inner.rows().step_by(2))
         {
-            let count = if it.unread > 0 { format!("({}) ", it.unread) } else { String::new() };
+            let count =
+                if it.waiting() > 0 { format!("({}) ", it.waiting()) } else { String::new() };
             let style = match at == index {
                 true => self.palette.accent.reversed(),
-                false if it.unread > 0 && !it.muted => self.palette.accent.bold(),
+                false if it.wants_attention() => self.palette.accent.bold(),
                 false => Style::new(),
             };
             let name = format!("{} {count}{}", if at == index { '›' } else { ' ' }, full_title(it));

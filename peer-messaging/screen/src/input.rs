@@ -188,7 +188,7 @@ impl Chat {
         all.rotate_left(index + usize::from(action != Action::Previous));
         let next = match action {
             Action::Previous => all.last(),
-            Action::Unread => all.iter().find(|it| it.unread > 0),
+            Action::Unread => all.iter().find(|it| it.waiting() > 0),
             _ => all.first(),
         };
         let Some(whom) = next.map(|it| it.whom().to_owned()) else { return Ok(()) };

@@ -138,7 +138,7 @@ impl Overlay {
         };
         let state = |it: &ConversationRow| match &*it.standing {
             _ if it.is_request() => t!("note-request"),
-            "known" if it.unread > 0 => t!("mark-unread", count = it.unread),
+            "known" if it.waiting() > 0 => t!("mark-unread", count = it.waiting()),
             "known" if it.archived => t!("mark-archived"),
             "known" | "you" => String::new(),
             "stranger" => t!("ui-no-messages"),

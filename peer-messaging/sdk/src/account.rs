@@ -1,13 +1,14 @@
 //! Account of an unlocked profile: its key, its session, and the statements it signs.
 
 pub mod password;
+pub(crate) mod password_change;
 mod resumption;
 pub mod session;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use peer_messaging::{AccountKey, Derived};
+use peer_messaging::AccountKey;
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
 use telegraph_proto::rest::{self, Base64, Secret};
@@ -51,6 +52,8 @@ pub(crate) struct Account {
 struct Secrets {
     /// Login secret, derived from the password. It is never written to disk.
     auth: Zeroizing<String>,
+    /// Login secret of the unfinished change of the password, if this process has begun it.
+    next_auth: Option<Zeroizing<String>>,
     vault: Vault,
     /// Highest number of a statement that may have been signed.
     last_sequence: u64,
@@ -99,8 +102,13 @@ impl Account {
             auth,
             device_name,
         } = parts;
-        let secrets =
-            Mutex::new(Secrets { last_sequence: vault.sequence, vault, end_reason: None, auth });
+        let secrets = Mutex::new(Secrets {
+            last_sequence: vault.sequence,
+            vault,
+            end_reason: None,
+            auth,
+            next_auth: None,
+        });
         Self {
             username,
             device_id,
@@ -213,18 +221,6 @@ impl Account {
     /// Returns the reason why there is no session, if it ended while this process was running.
     pub(crate) fn end_reason(&self) -> Option<String> {
         self.secrets().end_reason.clone()
-    }
-
-    /// Applies a password change: from now on, `new` unlocks the vault and opens sessions.
-    pub(crate) fn reseal(
-        &self,
-        new: &Derived,
-        sealed_by_password: Base64,
-    ) -> Result<(), SaveError> {
-        let mut secrets = self.secrets();
-        secrets.auth = new.auth.to_string().into();
-        secrets.vault.reseal(&new.store_key, &self.data_key, sealed_by_password)?;
-        Ok(self.profile.save_vault(&secrets.vault)?)
     }
 
     /// Records that the managers have confirmed the registration.

@@ -8,9 +8,11 @@ pub mod invitation;
 mod keys;
 mod messages;
 mod new_key;
+mod passwords;
 mod presence;
 mod recovery;
 mod registration;
+mod rest_bodies;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -76,6 +78,8 @@ struct State {
     /// Directory of the latest messenger.
     directory: Option<ManagerDirectory>,
     presence: Option<Presence>,
+    /// Whether a registration keeps its recovery code until the user has confirmed it.
+    keeps_code: bool,
 }
 
 /// Account, session and presence of a client.
@@ -145,8 +149,14 @@ impl Client {
         // A saved list is counted already. That of a link can name one manager in several ways.
         let is_counted = options.managers.is_empty() && settings.voters > 0;
         managers.expect_voters(settings.voters.max(if is_counted { 0 } else { listed }));
-        let state =
-            State { settings, account: None, messenger: None, directory: None, presence: None };
+        let state = State {
+            settings,
+            account: None,
+            messenger: None,
+            directory: None,
+            presence: None,
+            keeps_code: false,
+        };
         let (events, state) = (EventSender::new(), Mutex::new(state));
         let inner = Inner { options, profile, managers, events, state, uses_relay: true.into() };
         Ok(Self { inner: Arc::new(inner) })

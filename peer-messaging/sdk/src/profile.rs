@@ -30,6 +30,8 @@ pub const STORE_FILES: &str = "messages.redb.files";
 pub const RESTORING: &str = "restoring";
 /// Name of the file with the relays and the pass, which is of no use without the account key.
 pub(crate) const RELAYS: &str = "relays.json";
+/// Name of the file of an unfinished change of the password (`account/password_change.rs`).
+pub(crate) const PASSWORD_CHANGE: &str = "password-change.json";
 
 /// Name of the file with the encoded `Handovers` that lead to the account's key.
 pub(crate) const HANDOVERS: &str = "handovers";
@@ -286,7 +288,8 @@ impl Profile {
         let store = [STORE, "messages.redb.wal", "messages.redb.new"];
         let keys =
             [HANDOVERS, KEY_LOG, KEY_INDEX, KEY_SIGNATURES, KEY_EVIDENCE, KEY_CURSOR, KEY_DOWNLOAD];
-        for name in store.into_iter().chain(keys).chain([self.code_file(), RELAYS, "vault.json"]) {
+        let account = [self.code_file(), RELAYS, PASSWORD_CHANGE, "vault.json"];
+        for name in store.into_iter().chain(keys).chain(account) {
             self.remove(name)?;
             self.remove(&format!("{name}.{}", Replacement::EXTENSION))?;
         }

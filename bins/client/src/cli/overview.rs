@@ -21,7 +21,7 @@ fn groups() -> [(String, &'static str); 7] {
             "whoami name passwd recover sessions devices browsers logout delete-account",
         ),
         (t!("overview-storage"), "backup restore export import retention compact"),
-        (t!("overview-tools"), "config events schema completions man"),
+        (t!("overview-tools"), "config events schema rest-body completions man"),
     ]
 }
 

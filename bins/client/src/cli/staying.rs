@@ -82,7 +82,7 @@ fn socket_address(text: &str) -> Result<SocketAddr, String> {
 
 /// Parses an address that belongs to one machine. For any other text, returns the reason why it is
 /// refused.
-fn address(text: &str) -> Result<SocketAddr, String> {
+pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     let address = socket_address(text)?;
     let ip = address.ip();
     let broadcast = ip == IpAddr::V4(Ipv4Addr::BROADCAST);

@@ -1,5 +1,6 @@
-//! Commands that give a profile its account. They need the profile for themselves.
+//! Commands that give access to an account. They need the profile for themselves.
 
+use serde_json::json;
 use telegraph_interface::archive::backup;
 use telegraph_interface::commands::Response;
 use telegraph_interface::commands::account::{Enrolled, Recovered};
@@ -10,7 +11,8 @@ use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
 use telegraph_interface::response::command_error::CommandError;
-use telegraph_interface::text::language::{phrase, t};
+use telegraph_interface::text::language::{Phrase, phrase, t};
+use telegraph_page::browsers::Browsers;
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::invitation::ClusterLink;
@@ -21,6 +23,7 @@ use telegraph_sdk::options::Options;
 use telegraph_sdk::profile::{Profile, ProfileError};
 
 use crate::cli::Global;
+use crate::cli::rest_body::RestCall;
 use crate::cli::safekeeping::{Archive, Recovery};
 use crate::program::secrets;
 
@@ -48,6 +51,8 @@ pub(super) async fn register(
             .print(global.json)
             .map(|()| 0);
     }
+    // If this command is interrupted before it prints the code, the web UI shows it.
+    client.keep_code_of_registration().await;
     let enrolled = match &link {
         Some(link) => {
             let outcome = client.register_at(&username, &password, link).await;
@@ -63,6 +68,7 @@ pub(super) async fn register(
     // Printed even if the login failed, because the recovery code is shown only now.
     Response::from(Enrolled { username, account_id, recovery_code, recovery_command })
         .print(global.json)?;
+    client.finish_recovery()?;
     login?;
     if let Some(link) = link.and_then(|it| it.invitation()) {
         client.set_relay(global.relay);
@@ -87,6 +93,7 @@ pub(super) async fn login(
     let who = client.whoami().await?;
     let name = who.username.unwrap_or_default();
     Response::from(phrase!("logged-in", name)).print(global.json)?;
+    note(Browsers::of(client.directory()).follow_key(&client.own_accounts().await?, None)?);
     if is_new_device && !global.json {
         output::note(&t!("new-device"));
     }
@@ -128,6 +135,9 @@ pub(super) async fn recover(
     let shown =
         Response::from(Recovered { recovery_code, new_key, recovery_command }).format(global.json);
     shown.and_then(|it| stdout::write_line(&it)).map_err(|error| CommandError::output(&error))?;
+    if new_key {
+        note(Browsers::of(client.directory()).revoke_for_new_key()?);
+    }
     let login = client.login(username, &password).await;
     client.set_relay(global.relay);
     if new_key
@@ -155,6 +165,27 @@ pub(super) async fn restore(
     let done =
         blocking(move || backup::restore(&options.profile, &archive.file, &passphrase)).await?;
     Response::from(done).print(global.json).map(|()| 0)
+}
+
+/// Returns the JSON to print.
+pub(super) async fn rest_body(
+    global: &Global,
+    options: Options,
+    call: RestCall,
+) -> Result<String, CommandError> {
+    let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
+    client.unlock(&password(global.password_file.as_deref())?).await?;
+    let body = match call {
+        RestCall::Login { address } => json!(client.login_body(address).await?),
+        RestCall::Reconnect { address } => json!(client.reconnect_body(address).await?),
+    };
+    Ok(body.to_string())
+}
+
+fn note(notice: Option<Phrase>) {
+    if let Some(notice) = notice {
+        output::note(&notice.to_string());
+    }
 }
 
 /// Completes the options with the managers of a link, if there is one.

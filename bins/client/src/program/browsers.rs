@@ -84,5 +84,8 @@ fn line(browser: &Browser) -> String {
     if let Some(name) = &browser.paired_by {
         state += &format!("; {}", t!("browser-paired-by", name));
     }
+    if let Some(why) = &browser.push_problem {
+        state += &format!("; {}", t!("browser-push-problem", why));
+    }
     format!("{:<20} {state}", browser.name)
 }

@@ -67,9 +67,28 @@ pub(super) async fn login(
     language: Language,
     ConnectInfo(from): RemoteAddress,
     Key(key): Key,
-    JsonBody(request): JsonBody<rest::LoginRequest>,
+    body: Result<JsonBody<rest::LoginRequest>, Failure>,
 ) -> HandlerResult<Admitted> {
-    admit(&edge, language, convert::login(request, from.ip(), key)?).await
+    let JsonBody(request) = body.map_err(explain_login)?;
+    let secret = &request.password.0;
+    let is_derived = secret.len() == 64 && secret.bytes().all(|it| it.is_ascii_hexdigit());
+    let login = convert::login(request, from.ip(), key).map_err(explain_login)?;
+    // Another client may have registered any text as its secret, so every one is tried.
+    admit(&edge, language, login)
+        .await
+        .map_err(|it| if is_derived { it } else { explain_login(it) })
+}
+
+/// Tells somebody who calls `/login` by hand what it takes. This reveals nothing of the account.
+fn explain_login(mut failure: Failure) -> Failure {
+    const ADVICE: &str = "the field `password` takes a secret that is derived from the password, \
+        never the password itself; `telegraph rest-body login` prints the whole body";
+    match failure.kind {
+        ProblemKind::WrongCredentials => failure.detail = ADVICE.into(),
+        ProblemKind::Malformed => failure.detail += &format!("; note that {ADVICE}"),
+        _ => {}
+    }
+    failure
 }
 
 pub(super) async fn resume(

@@ -6,7 +6,7 @@ pub mod location;
 use std::io::{BufRead, Cursor, Read, Seek};
 
 use image::codecs::jpeg::JpegEncoder;
-use image::{DynamicImage, ImageDecoder, ImageReader, Limits, RgbImage};
+use image::{DynamicImage, ImageDecoder, ImageEncoder, ImageReader, Limits, RgbImage};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use telegraph_sdk::error::ClientError;
@@ -24,6 +24,8 @@ const THUMBNAIL: (u32, u32) = (72, 48);
 /// Maximum size of a preview: the web UI's room for a picture, at two pixels for each of CSS.
 const PREVIEW: (u32, u32) = (576, 640);
 const PREVIEW_QUALITY: u8 = 75;
+/// Maximum size of a preview's colour profile. Those of cameras and phones are far smaller.
+const MAX_PROFILE_BYTES: usize = 64 << 10;
 
 /// Small copy of a picture.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -82,24 +84,31 @@ fn reader<R: BufRead + Seek>(file: R) -> Option<ImageReader<R>> {
 
 /// Returns a JPEG of a picture for the history of the web UI. Blocks.
 pub fn preview(file: impl Read) -> Result<Vec<u8>, ClientError> {
-    let small = shrink(file, PREVIEW)?;
+    let (small, profile) = shrink(file, PREVIEW)?;
     let mut jpeg = Vec::new();
-    let encoded = JpegEncoder::new_with_quality(&mut jpeg, PREVIEW_QUALITY).encode_image(&small);
+    let mut encoder = JpegEncoder::new_with_quality(&mut jpeg, PREVIEW_QUALITY);
+    // The header names the colour space. A profile for grey or CMYK does not fit the new pixels.
+    if profile.get(16..20) == Some(b"RGB ") && profile.len() <= MAX_PROFILE_BYTES {
+        encoder.set_icc_profile(profile).map_err(|_| ClientError::NotAPicture)?;
+    }
+    let encoded = encoder.encode_image(&small);
     encoded.map(|()| jpeg).map_err(|_| ClientError::NotAPicture)
 }
 
 /// Decodes a picture, or the first frame of an animation, and fits it into a width and a height.
-fn shrink(file: impl Read, size: (u32, u32)) -> Result<RgbImage, ClientError> {
+/// Also returns its ICC profile, which may be empty.
+fn shrink(file: impl Read, size: (u32, u32)) -> Result<(RgbImage, Vec<u8>), ClientError> {
     let mut bytes = Vec::new();
     let length = file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes).ok();
-    let decoder = length
+    let mut decoder = length
         .filter(|it| *it as u64 <= MAX_FILE_BYTES)
         .and_then(|_| reader(Cursor::new(bytes))?.into_decoder().ok())
         .filter(|it| (1..=MAX_DECODED_BYTES).contains(&it.total_bytes()))
         .ok_or(ClientError::NotAPicture)?;
     // Turning a picture makes a copy of it.
     let _claim = memory::claim(2 * decoder.total_bytes()).map_err(failure)?;
-    decode(decoder, size).ok_or(ClientError::NotAPicture)
+    let profile = decoder.icc_profile().ok().flatten().unwrap_or_default();
+    Ok((decode(decoder, size).ok_or(ClientError::NotAPicture)?, profile))
 }
 
 fn decode(mut decoder: impl ImageDecoder, (width, height): (u32, u32)) -> Option<RgbImage> {
@@ -117,7 +126,7 @@ fn decode(mut decoder: impl ImageDecoder, (width, height): (u32, u32)) -> Option
 impl Thumbnail {
     /// Decodes a picture for a terminal. Blocks.
     pub(crate) fn of(file: impl Read) -> Result<Self, ClientError> {
-        let small = shrink(file, THUMBNAIL)?;
+        let (small, _) = shrink(file, THUMBNAIL)?;
         Ok(Self { rows: small.rows().map(|row| row.map(|pixel| pixel.0).collect()).collect() })
     }
 
@@ -148,6 +157,24 @@ mod tests {
     use image::{ImageFormat, RgbImage};
 
     use super::*;
+
+    #[test]
+    fn a_preview_keeps_a_colour_profile_that_fits_its_pixels() {
+        for (space, length, is_kept) in
+            [(b"RGB ", 536, true), (b"CMYK", 536, false), (b"RGB ", 1 << 20, false)]
+        {
+            let mut profile = vec![7; length];
+            profile[16..20].copy_from_slice(space);
+            let mut photo = Vec::new();
+            let mut encoder = JpegEncoder::new(&mut photo);
+            encoder.set_icc_profile(profile.clone()).unwrap();
+            encoder.encode_image(&RgbImage::new(8, 8)).unwrap();
+
+            let small = Cursor::new(preview(photo.as_slice()).unwrap());
+            let kept = reader(small).unwrap().into_decoder().unwrap().icc_profile().unwrap();
+            assert_eq!(kept, is_kept.then_some(profile));
+        }
+    }
 
     #[test]
     fn a_small_file_with_a_huge_canvas_or_frame_is_not_displayable() {

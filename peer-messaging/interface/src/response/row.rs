@@ -289,7 +289,25 @@ impl ConversationRow {
 
     /// Returns `true` if the conversation is left out of the usual list.
     pub fn is_put_away(&self) -> bool {
-        !self.is_request() && (self.archived || ["ignored", "blocked"].contains(&&*self.standing))
+        // Like any other message, one from a new key brings an archived conversation back.
+        let is_back = !self.muted && self.new_key_messages.is_some_and(|it| it > 0);
+        let is_unwanted = ["ignored", "blocked"].contains(&&*self.standing);
+        !self.is_request() && (is_unwanted || (self.archived && !is_back))
+    }
+
+    /// Counts what waits for the user: a contact's unread messages and those of their new key, or
+    /// a stranger's request, which counts as one.
+    pub fn waiting(&self) -> u64 {
+        if self.is_accepted() {
+            self.unread + self.new_key_messages.unwrap_or(0)
+        } else {
+            self.is_request().into()
+        }
+    }
+
+    /// Returns `true` if something waits that counts in the total, and may make a device ring.
+    pub fn wants_attention(&self) -> bool {
+        self.waiting() > 0 && !self.muted && !self.is_put_away()
     }
 
     /// Returns the warning about a new key that waits for acceptance.

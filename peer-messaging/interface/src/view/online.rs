@@ -4,6 +4,7 @@
 //! [`Online::start`] is in `socket/holder.rs`, because it serves the socket.
 
 pub mod availability;
+mod concealed;
 pub mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -26,19 +27,18 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::commands::{Request, Response, perform};
-use crate::response::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
+use crate::response::row::{ConversationRow, MessageRow, is_unread};
 use crate::response::{keys, obstacles, reach};
 use crate::text::escape::on_one_line;
 use crate::text::event_text::{describe, ending};
 use crate::text::language::{Phrase, phrase};
 use crate::view::journal;
 use crate::view::online::availability::{Availability, INTERVAL, Outage, Survey};
+use crate::view::online::concealed::Concealed;
 use crate::view::online::snapshot::Snapshot;
 
 /// Time for which a report of typing holds.
 const TYPING: Duration = Duration::from_secs(5);
-/// Time without requests after which the next draws attention again.
-const REQUEST_PAUSE: Duration = Duration::from_secs(60);
 /// Interval at which it is checked whether others can reach this client, and keys are sound.
 const WARNING_INTERVAL: Duration = Duration::from_secs(2);
 /// Time by which a pulse may be late.
@@ -63,10 +63,11 @@ pub struct Online {
     stopping: CancellationToken,
     tasks: TaskTracker,
     survey_wanted: Notify,
+    conversation_changed: Notify,
     state: Mutex<State>,
 }
 
-/// New message of a contact, or the request of a stranger without its text.
+/// New message. That of a stranger, or of a key that is not accepted yet, comes without its text.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Arrival {
     pub message: MessageRow,
@@ -78,7 +79,6 @@ struct State {
     survey: Survey,
     /// Reason that the managers gave for the end of the session.
     end_reason: Option<String>,
-    last_request: Option<Instant>,
     /// User whose conversation is open, for each viewer.
     focus: BTreeMap<String, String>,
     typing_until: HashMap<String, Instant>,
@@ -107,6 +107,7 @@ impl Online {
             arrivals: broadcast::Sender::new(ARRIVALS),
             ended: CancellationToken::new(),
             survey_wanted: Notify::new(),
+            conversation_changed: Notify::new(),
             owns_client,
             stopping: CancellationToken::new(),
             tasks: TaskTracker::new(),
@@ -114,9 +115,12 @@ impl Online {
         });
         let this = online.clone();
         let cursor = online.messenger.last_cursor();
+        let all = online.conversations().await.unwrap_or_default();
+        let concealed = Concealed::new(&all, Instant::now());
         online.tasks.spawn(async move {
             tokio::select! {
                 () = this.follow(events, cursor) => {}
+                () = this.announce(concealed) => {}
                 () = this.keep_surveying() => {}
                 () = this.watch_reach() => {}
                 () = this.watch_keys() => {}
@@ -200,7 +204,9 @@ impl Online {
         self.warn("notice", notice);
     }
 
-    pub(crate) fn warn(&self, kind: &'static str, warning: Phrase) {
+    /// Shows a warning in place of the last one of its kind.
+    #[doc(hidden)]
+    pub fn warn(&self, kind: &'static str, warning: Phrase) {
         self.state().warnings.insert(kind, warning);
         self.changes.send_replace(());
     }
@@ -334,24 +340,28 @@ impl Online {
         }
     }
 
-    async fn record_update(&self, update: Update) {
-        if let Subject::Conversation(it) = &update.subject
-            && is_request(it)
-            && let Some(name) = &it.with.username
-            && self
-                .state()
-                .last_request
-                .replace(Instant::now())
-                .is_none_or(|it| it.elapsed() > REQUEST_PAUSE)
-        {
-            let message = MessageRow {
-                with: name.to_string(),
-                content: ContentRow::ContactRequest,
-                ..MessageRow::default()
+    async fn announce(&self, mut concealed: Concealed) {
+        loop {
+            let due = concealed.due;
+            tokio::select! {
+                () = self.conversation_changed.notified() => {}
+                () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+            }
+            let Ok(all) = self.conversations().await else {
+                tokio::time::sleep(WARNING_INTERVAL).await;
+                self.conversation_changed.notify_one();
+                continue;
             };
-            let _ = self.arrivals.send(Arrival { message, is_muted: it.is_muted });
+            for message in concealed.news(&all, Instant::now()) {
+                let _ = self.arrivals.send(Arrival { message, is_muted: false });
+            }
         }
+    }
 
+    async fn record_update(&self, update: Update) {
+        if update.kind == UpdateKind::Conversation {
+            self.conversation_changed.notify_one();
+        }
         let (UpdateKind::Added, Subject::Message(message)) = (update.kind, update.subject) else {
             return;
         };

@@ -5,7 +5,7 @@ use telegraph_interface::text::language::phrase;
 use telegraph_sdk::unix_ms;
 
 use crate::browsers::record::Browser;
-use crate::browsers::{Browsers, Result};
+use crate::browsers::{Browsers, Result, hash};
 
 /// Number of attempts at the password that need no wait. A link has no more than these.
 const FREE_ATTEMPTS: u32 = 5;
@@ -55,7 +55,8 @@ impl Browsers {
         }
     }
 
-    /// Records the right password. This uses up a link, and then returns the new browser's key.
+    /// Records the right password. For a link, returns the new browser's key. That answer may be
+    /// lost, so the link stays until the key is used, and a repetition replaces the key.
     pub(crate) fn accept_attempt(&self, id: &str) -> Result<Option<String>> {
         let (_lock, mut browser) = self.take(id)?;
         browser.failed_attempts = 0;
@@ -63,7 +64,23 @@ impl Browsers {
         if browser.paired {
             return self.write(id, &browser).map(|()| None);
         }
-        self.remove(id)?;
-        self.add(&Browser { paired: true, enrolment: None, ..browser }).map(Some)
+
+        // The link is written after its key, and before an earlier key goes, so that it is valid
+        // wherever this is interrupted.
+        let paired = Browser { paired: true, enrolment: None, issued: None, ..browser.clone() };
+        let key = self.add(&paired)?;
+        self.write(id, &Browser { issued: Some(hash(&key)), ..browser })?;
+        self.remove_named(&paired.name, &[id, &hash(&key)])?;
+        Ok(Some(key))
+    }
+
+    /// Records a request of a paired browser. The first shows that its key has arrived, and so uses
+    /// up its link.
+    pub(crate) fn record_use(&self, id: &str) -> Result<()> {
+        let (_lock, browser) = self.take(id)?;
+        if browser.last_used_unix_ms.is_none() {
+            self.remove_named(&browser.name, &[id])?;
+        }
+        self.write(id, &Browser { last_used_unix_ms: Some(unix_ms()), ..browser })
     }
 }

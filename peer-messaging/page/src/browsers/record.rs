@@ -29,6 +29,12 @@ pub struct Browser {
     pub unchecked_attempts: u32,
     /// Name of the browser that has made its link, unless the host did.
     pub paired_by: Option<String>,
+    /// Reason why its last notification was not taken, or why its subscription has ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub push_problem: Option<String>,
+    /// For a link, the id of the key that it has issued, which may not have reached the browser.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) issued: Option<String>,
     /// Ids of the browsers through which it was paired. The one that has made its link is last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) ancestors: Vec<String>,
@@ -56,6 +62,9 @@ pub(crate) struct Subscription {
     pub(crate) paused_until_unix_ms: u64,
     /// Reason why the last notification was not taken.
     pub(crate) problem: Option<String>,
+    /// Number of the newest message that was waiting when the browser was last notified.
+    #[serde(default)]
+    pub(crate) announced: u64,
 }
 
 /// Public key and authentication secret of a browser (RFC 8291), in base64url.
@@ -78,14 +87,22 @@ impl Browser {
             lock_after_seconds: None,
             unchecked_attempts: 0,
             paired_by: None,
+            push_problem: None,
+            issued: None,
             ancestors: Vec::new(),
             enrolment: None,
             push: None,
         }
     }
 
+    /// On disk, `push_problem` has only the reason for the end of a subscription.
+    pub(crate) fn last_push_problem(&self) -> Option<String> {
+        self.push.as_ref().map_or(&self.push_problem, |it| &it.problem).clone()
+    }
+
     pub(super) fn without_secrets(self) -> Self {
-        Self { ancestors: Vec::new(), enrolment: None, push: None, ..self }
+        let push_problem = self.last_push_problem();
+        Self { push_problem, ancestors: Vec::new(), enrolment: None, push: None, ..self }
     }
 
     pub(super) fn is_called(&self, name: &str) -> bool {
@@ -107,9 +124,10 @@ mod tests {
             "last_used_unix_ms": 2, "failed_attempts": 3, "last_attempt_unix_ms": 4,
             "lock_after_seconds": 5, "unchecked_attempts": 6, "paired_by": "phone",
             "ancestors": ["a1"], "enrolment": { "invitation": "link", "has_begun": true },
+            "push_problem": "gone", "issued": "b2",
             "push": {
                 "endpoint": "https://push.test", "keys": { "p256dh": "key", "auth": "secret" },
-                "paused_until_unix_ms": 7, "problem": "busy"
+                "paused_until_unix_ms": 7, "problem": "busy", "announced": 8
             }
         });
         assert_eq!(json!(Browser::deserialize(&stored).unwrap()), stored);

@@ -28,9 +28,9 @@ struct Service {
 pub struct InvalidPushServices;
 
 impl PushServices {
-    /// The services of Chrome, Firefox, Safari and Edge.
+    /// The services of Chrome, Chromium, Firefox, Safari and Edge.
     pub const DEFAULT: &str = "fcm.googleapis.com,updates.push.services.mozilla.com,\
-        *.push.apple.com,*.notify.windows.com";
+        *.push.apple.com,*.notify.windows.com,jmt17.google.com";
 
     pub(crate) fn is_off(&self) -> bool {
         self.0.is_empty()
@@ -115,6 +115,6 @@ mod tests {
             assert_eq!(list.parse::<PushServices>(), Err(InvalidPushServices), "{list}");
         }
         assert!("Off".parse::<PushServices>().unwrap().is_off());
-        assert_eq!(PushServices::default().0.len(), 4);
+        assert_eq!(PushServices::default().0.len(), 5);
     }
 }

@@ -90,7 +90,11 @@ pub(super) async fn count(
 }
 
 /// Checks the password, and goes online with it if necessary. This never opens the local page.
-pub(super) async fn check(app: &App, password: &Password) -> Result<Access, Refusal> {
+pub(super) async fn check(
+    app: &App,
+    visitor: &Visitor,
+    password: &Password,
+) -> Result<Access, Refusal> {
     if let Some(online) = app.current().online
         && let Some(access) = check_running(online, password).await?
     {
@@ -103,13 +107,16 @@ pub(super) async fn check(app: &App, password: &Password) -> Result<Access, Refu
     if app.current().online.is_none() {
         let client =
             open_profile(options.clone()).await.map_err(|it| Refusal::Unused(it.into()))?;
-        match client.unlock(password).await {
-            Ok(()) => Box::pin(entry::start(app, client, password, true)).await?,
-            Err(ClientError::WrongPassword) => {
-                client.login(None, password).await?;
-                app.start(client, true).await?;
-            }
-            Err(error) => return Err(error.into()),
+        let is_newer = match client.unlock(password).await {
+            Err(ClientError::WrongPassword) => client.login(None, password).await.map(|()| true)?,
+            unlocked => unlocked.map(|()| false)?,
+        };
+        // Going online with a new key would revoke this browser, too.
+        app.follow_key(&client, Some(visitor.browser.name.clone())).await?;
+        if is_newer {
+            app.start(client, true).await?;
+        } else {
+            Box::pin(entry::start(app, client, password, true)).await?;
         }
     }
     Ok(check_profile(app.current().online.ok_or(ClientError::Stopped)?, password).await?)
@@ -124,17 +131,19 @@ pub(super) async fn check_running(
     if online.ended.is_cancelled() {
         return Ok(None);
     }
-    // A new password ends every other session, so a live one proves that the profile's is current.
+    // A new password ends every other session. Once this session's own change is settled, a live
+    // one thus proves that the profile's password is current.
+    online.client.settle_password().await?;
     let why = match check_profile(online.clone(), password).await {
         // This waits only briefly, because people must get to their messages during an outage.
         Ok(access) => match online.client.whoami_confirmed().await?.session {
             SessionState::Over { why } => why,
             _ => return Ok(Some(access)),
         },
-        Err(ClientError::WrongPassword) => match online.client.managers().account().await {
-            Ok(_) => return Err(ClientError::WrongPassword),
-            Err(ManagerError::SessionEnded(why)) => why,
-            Err(error) => return Err(error.into()),
+        Err(ClientError::WrongPassword) => match online.client.confirm_password(password).await {
+            Ok(()) => return check_profile(online, password).await.map(Some),
+            Err(ClientError::Managers(ManagerError::SessionEnded(why))) => why,
+            Err(error) => return Err(error),
         },
         Err(error) => return Err(error),
     };

@@ -8,12 +8,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::{Extension, Json};
+use peer_messaging::conversation::{Page, Scope};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use telegraph_interface::CommandError;
+use telegraph_interface::response::row::is_unread;
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_interface::view::online::Online;
 use telegraph_proto::rest::Secret;
+use telegraph_sdk::error::ClientError;
 use telegraph_sdk::unix_ms;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -21,7 +24,7 @@ use tokio::time::sleep;
 
 use crate::app::{Remote, Stage};
 use crate::browsers::Browsers;
-use crate::browsers::record::{PushKeys, Subscription};
+use crate::browsers::record::{Browser, PushKeys, Subscription};
 use crate::failure::{Failure, Outcome};
 use crate::push::encryption::encrypt;
 use crate::push::request::{self, LONGEST_PAUSE, PushError};
@@ -33,6 +36,9 @@ use crate::visitor::Visitor;
 const INTERVAL: Duration = Duration::from_secs(3);
 /// Pauses before the further attempts at one notice. Together they bridge an outage of 20 minutes.
 const RETRY_SECONDS: [u64; 4] = [5, 60, 300, 900];
+/// Number of a conversation's last messages among which the newest unread one is sought. A user who
+/// has read or written that many since needs no reminder.
+const RECENT: usize = 20;
 
 /// All that a notification can say.
 #[derive(Clone, Copy)]
@@ -40,8 +46,8 @@ pub(super) enum Notice {
     Subscribed,
     Message,
     Offline,
-    /// Takes the place of a waiting notice that is no longer true.
-    Nothing,
+    /// Stands for `Message` if something waits that the browser was not told of, else for nothing.
+    Missed,
 }
 
 pub(super) struct Notifier {
@@ -92,8 +98,11 @@ pub(super) async fn subscribe(
     encrypt(&keys, "").ok_or_else(invalid)?;
     let paused_until_unix_ms =
         visitor.browser.push.as_ref().map_or(0, |it| it.paused_until_unix_ms);
-    store(&visitor, Some(Subscription { endpoint, keys, paused_until_unix_ms, problem: None }))
-        .await?;
+    store(
+        &visitor,
+        Some(Subscription { endpoint, keys, paused_until_unix_ms, problem: None, announced: 0 }),
+    )
+    .await?;
     notifier.notify(Notice::Subscribed, Some(&visitor.id)).await;
     Ok(())
 }
@@ -103,8 +112,11 @@ pub(super) async fn unsubscribe(visitor: Extension<Visitor>) -> Outcome {
 }
 
 async fn store(visitor: &Visitor, new: Option<Subscription>) -> Outcome {
-    let browsers = &visitor.all.browsers;
-    browsers.run(&visitor.id, |all, id| all.update(id, |it| it.push = new)).await.map_err(Failure)
+    let change = |browser: &mut Browser| {
+        browser.push = new;
+        browser.push_problem = None;
+    };
+    visitor.all.browsers.run(&visitor.id, |all, id| all.update(id, change)).await.map_err(Failure)
 }
 
 impl Notifier {
@@ -157,10 +169,9 @@ impl Sender {
         }
     }
 
-    /// While a notice has waited, its conversation may have been read or muted.
-    async fn has_nothing_unread(&self) -> bool {
-        let Some(online) = self.stage.borrow().online.clone() else { return false };
-        !has_unread(&online, |_| true).await
+    async fn newest_waiting(&self) -> Result<Option<u64>, ClientError> {
+        let online = self.stage.borrow().online.clone().ok_or(ClientError::Stopped)?;
+        newest_waiting(&online).await
     }
 
     async fn subscription(&self, id: &str) -> Option<Subscription> {
@@ -170,18 +181,30 @@ impl Sender {
     /// Posts a notice, unless the pairing or the subscription has ended, and stores the outcome.
     async fn deliver(&self, id: &str, notice: Notice) -> Result<(), PushError> {
         let Some(used) = self.subscription(id).await else { return Ok(()) };
+        let waiting = self.newest_waiting().await;
+        let newest = waiting.as_ref().ok().copied().flatten();
+        let announced = newest.unwrap_or(0).max(used.announced);
         let text = match notice {
-            Notice::Nothing => return Ok(()),
+            // While a notice has waited, its conversation may have been read or muted.
+            Notice::Message if matches!(waiting, Ok(None)) => return Ok(()),
+            Notice::Missed if announced == used.announced => return Ok(()),
+            Notice::Message | Notice::Missed => t!("ui-new-message"),
             Notice::Subscribed => t!("ui-push-is-on"),
-            Notice::Message if self.has_nothing_unread().await => return Ok(()),
-            Notice::Message => t!("ui-new-message"),
             Notice::Offline => t!("ui-push-offline"),
         };
+
         let outcome = self.post(&used, &text).await;
+        let mut ending = None;
         let next = match &outcome {
-            Ok(()) => Some(Subscription { problem: None, paused_until_unix_ms: 0, ..used.clone() }),
-            Err(PushError::Gone) => {
-                tracing::warn!(target: LOG, "dropped a push subscription that is over or unlisted");
+            Ok(()) => Some(Subscription {
+                problem: None,
+                paused_until_unix_ms: 0,
+                announced,
+                ..used.clone()
+            }),
+            Err(PushError::Gone(why)) => {
+                tracing::warn!(target: LOG, why, "dropped a push subscription that is over or unlisted");
+                ending = Some(why.clone());
                 None
             }
             Err(PushError::Paused { why, pause }) => Some(Subscription {
@@ -204,6 +227,7 @@ impl Sender {
                 // The browser may have subscribed anew meanwhile.
                 if it.push.as_ref().is_some_and(|it| it.endpoint == used.endpoint) {
                     it.push = next;
+                    it.push_problem = ending;
                 }
             })
         });
@@ -216,8 +240,9 @@ impl Sender {
 
     async fn post(&self, to: &Subscription, text: &str) -> Result<(), PushError> {
         // The list may have changed since the browser subscribed.
-        let endpoint = self.remote.push_services.admit(&to.endpoint.0).ok_or(PushError::Gone)?;
-        let body = encrypt(&to.keys, text).ok_or(PushError::Gone)?;
+        let unlisted = || PushError::Gone("its service is not in --push-services".into());
+        let endpoint = self.remote.push_services.admit(&to.endpoint.0).ok_or_else(unlisted)?;
+        let body = encrypt(&to.keys, text).ok_or_else(|| PushError::Gone("invalid keys".into()))?;
         let passing = |error: CommandError| PushError::Passing(error.message);
         let signer = Signer::of(&self.browsers).await.map_err(passing)?;
         let authorization = signer.authorize(&endpoint, &self.remote.url).map_err(passing)?;
@@ -225,10 +250,17 @@ impl Sender {
     }
 }
 
-/// Returns `true` if one of the chosen conversations wants attention, and is not muted.
-pub(super) async fn has_unread(online: &Online, is_chosen: impl Fn(&str) -> bool) -> bool {
-    // A needless notification does less harm than a missing one.
-    let Ok(all) = online.conversations().await else { return true };
-    let mut audible = all.iter().filter(|it| !it.muted && is_chosen(it.whom()));
-    audible.any(|it| it.is_request() || (it.is_accepted() && it.unread > 0))
+/// Returns the number of the newest message in the conversations that want attention, or `None` if
+/// there are none.
+async fn newest_waiting(online: &Online) -> Result<Option<u64>, ClientError> {
+    let mut newest = None;
+    for row in online.conversations().await?.into_iter().filter(|it| it.wants_attention()) {
+        for account in [Some(row.account_id), row.new_account_id].into_iter().flatten() {
+            let scope = Scope::With(account);
+            let page = online.messenger.page(&scope, Page::Before(u64::MAX), RECENT).await?;
+            let unread = page.iter().filter(|it| is_unread(it)).map(|it| it.number);
+            newest = newest.max(Some(unread.max().unwrap_or(0)));
+        }
+    }
+    Ok(newest)
 }

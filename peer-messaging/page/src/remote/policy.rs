@@ -24,7 +24,7 @@ use crate::visitor::Visitors;
 const MAX_JSON_BYTES: usize = 1 << 20;
 /// Time in which a request that has lost its rights can still tell the page so.
 const GRACE: Duration = Duration::from_millis(250);
-/// The same for a request that uses up its link, or changes the password, before it can answer.
+/// The same for a request that changes the password, or loses its link, before it can answer.
 const UNLOCK_GRACE: Duration = Duration::from_secs(30);
 
 /// Dialogs that are the same as in the local page.

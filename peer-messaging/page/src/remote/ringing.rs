@@ -1,4 +1,4 @@
-//! Occasions for a push notification: an unread message, and a client that waits for its password.
+//! Occasions for a push notification: a message that waits, and a client that needs its password.
 //!
 //! Arrivals are reported after their messages are stored and acknowledged, so none waits for this.
 
@@ -6,11 +6,12 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::view::online::{Arrival, Online};
 use tokio::time::{sleep, timeout};
 
 use crate::app::App;
-use crate::remote::notifier::{Notice, Notifier, has_unread};
+use crate::remote::notifier::{Notice, Notifier};
 
 /// Time in which an open page marks a message as read. No phone rings for such a message.
 const READING_TIME: Duration = Duration::from_secs(2);
@@ -20,12 +21,11 @@ const OFFLINE_TIME: Duration = Duration::from_secs(5);
 /// Follows each client of the program in turn. Never returns.
 pub(super) async fn watch(app: &App, notifier: &Notifier) {
     let mut stages = app.stage.subscribe();
-    let mut is_start = true;
     loop {
         let online = stages.borrow_and_update().online.clone();
         let following = async {
             match &online {
-                Some(online) => follow(online, notifier, is_start).await,
+                Some(online) => follow(online, notifier).await,
                 None => {
                     sleep(OFFLINE_TIME).await;
                     notifier.notify(Notice::Offline, None).await;
@@ -38,17 +38,14 @@ pub(super) async fn watch(app: &App, notifier: &Notifier) {
             () = following => {}
             _ = stages.wait_for(|it| identity(&it.online) != identity(&online)) => {}
         }
-        is_start = false;
     }
 }
 
-async fn follow(online: &Online, notifier: &Notifier, is_start: bool) {
+async fn follow(online: &Online, notifier: &Notifier) {
     let mut arrivals = online.arrivals.subscribe();
-    notifier.notify(Notice::Nothing, None).await;
     // Contacts deliver what has waited as soon as the client is back, before anything listens here.
-    if is_start && has_unread(online, |_| true).await {
-        notifier.notify(Notice::Message, None).await;
-    }
+    // This also takes the place of a waiting notice that the client is offline.
+    notifier.notify(Notice::Missed, None).await;
     loop {
         let Ok(Arrival { message, is_muted: false }) = arrivals.recv().await else { continue };
         let mut senders = HashSet::from([message.with]);
@@ -58,7 +55,11 @@ async fn follow(online: &Online, notifier: &Notifier, is_start: bool) {
             }
         };
         let _: Result<(), _> = timeout(READING_TIME, collecting).await;
-        if has_unread(online, |whom| senders.contains(whom)).await {
+
+        // A needless notification does less harm than a missing one.
+        let all = online.conversations().await.ok();
+        let rings = |it: &ConversationRow| it.wants_attention() && senders.contains(it.whom());
+        if all.is_none_or(|all| all.iter().any(rings)) {
             notifier.notify(Notice::Message, None).await;
         }
     }

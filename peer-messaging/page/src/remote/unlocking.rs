@@ -52,7 +52,7 @@ pub(super) async fn unlock(
         {
             register(&app, &visitor, enrolment, form).await?;
         }
-        attempt::check(&app, &password).await
+        attempt::check(&app, &visitor, &password).await
     });
     let (access, key) = attempt::count(&app, &visitor, check).await?;
     let id = key.as_deref().map_or_else(|| visitor.id.clone(), hash);

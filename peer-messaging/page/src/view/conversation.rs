@@ -9,9 +9,10 @@ use telegraph_interface::view::online::availability::Availability;
 use telegraph_interface::view::timeline::{Timeline, title};
 
 use crate::view::message;
+use crate::view::pieces::Pieces;
 use crate::view::widgets::{avatar, decision, icon, names, next_try, presence, time, tool};
 
-pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Markup {
+pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Pieces {
     let with = &timeline.conversation;
     let state = serde_json::json!({
         "whom": with.whom(),
@@ -23,9 +24,11 @@ pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Marku
         "hasNewer": timeline.has_newer,
         "canWrite": with.standing != "blocked" && with.username.is_some() && !timeline.is_concealed,
     });
-    html! {
+    let above = html! {
         div #heading data-state=(state) { (heading(online, with, timeline.path)) }
         div #standing { (standing(timeline)) }
+    };
+    let messages = html! {
         ol #messages {
             @if !timeline.has_older && !timeline.is_concealed {
                 li #beginning .empty { small { (beginning(with)) } }
@@ -37,6 +40,8 @@ pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Marku
                 }
             }
         }
+    };
+    let below = html! {
         div #jumps {
             @if let Some(number) = timeline.first_unread {
                 button #to-unread data-do="jump" data-at=(number) { "↑ " (t!("ui-first-unread")) }
@@ -53,7 +58,8 @@ pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Marku
                 (decision(&t!("ui-try-now"), "connect", with.whom()))
             }
         } }
-    }
+    };
+    Pieces(vec![above, messages, below])
 }
 
 fn beginning(with: &ConversationRow) -> String {

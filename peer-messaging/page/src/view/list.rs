@@ -33,15 +33,11 @@ pub(super) fn conversations(online: &Online, all: &[ConversationRow]) -> Markup 
 
 /// Counts what waits for the user, outside the conversations that are muted or put away.
 pub(crate) fn unread(all: &[ConversationRow]) -> u64 {
-    all.iter().filter(|it| !it.muted && !it.is_put_away()).map(waiting).sum()
-}
-
-fn waiting(it: &ConversationRow) -> u64 {
-    if it.is_accepted() { it.unread } else { it.is_request().into() }
+    all.iter().filter(|it| it.wants_attention()).map(ConversationRow::waiting).sum()
 }
 
 fn entry(online: &Online, it: &ConversationRow) -> Markup {
-    let count = waiting(it);
+    let count = it.waiting();
     let summary = match (&it.draft, &it.last_message) {
         _ if it.is_request() => t!("note-request"),
         _ if it.new_account_id.is_some() => t!("ui-key-changed"),

@@ -10,7 +10,7 @@ use crate::app::{App, Stage};
 use crate::browsers::{Browser, Browsers};
 use crate::failure::{Failure, Outcome};
 use crate::view::account::{lock_time, preferences};
-use crate::view::widgets::{dialog, field, new_secret, qr_code, submit, time};
+use crate::view::widgets::{dialog, field, new_secret, outcome, qr_code, submit, switch, time};
 use crate::visitor::Visitor;
 
 /// Returns the form for a link and the password. It is public, and says nothing of the account.
@@ -106,10 +106,9 @@ fn push_settings(browser: &Browser) -> Markup {
         h3 { (t!("ui-push")) }
         small { (t!("ui-push-note")) }
         p #no-push hidden { (t!("ui-push-unsupported")) }
-        @if let Some(subscription) = &browser.push {
-            @if let Some(why) = &subscription.problem { p .bad { (t!("ui-push-problem", why)) } }
-            (submit(&t!("ui-push-stop")))
-        } @else { (submit(&t!("ui-offer-yes"))) }
+        @if let Some(why) = browser.last_push_problem() { p .bad { (t!("ui-push-problem", why)) } }
+        @if browser.push.is_some() { (submit(&t!("ui-push-stop"))) }
+        @else { (submit(&t!("ui-offer-yes"))) }
     } }
 }
 
@@ -124,6 +123,7 @@ pub(crate) fn settings(app: &App, online: &Online, visitor: &Visitor) -> Outcome
                 label { (t!("ui-display-name")) input name="display_name" value=(name); }
                 (lock_time(visitor.lock_after().as_secs().try_into().unwrap_or(u32::MAX)))
             }
+            (optional_password(&t!("ui-lock-password")))
             (submit(&t!("ui-save")))
         }
         small { (t!("ui-on-host")) }
@@ -163,20 +163,24 @@ pub(crate) fn browsers(app: &App, own: Option<&Browser>) -> Outcome<Markup> {
 fn revocation(browsers: &Browsers, name: &str, own: Option<&Browser>) -> Markup {
     let mut paired = browsers.paired_through(name).unwrap_or_default();
     paired.retain(|it| own.is_none_or(|own| own.name != *it));
-    let body = |with_paired| json!({ "whom": name, "with_paired": with_paired });
+    let affects_others = own.is_some_and(|it| it.name != name || !paired.is_empty());
     html! { details name="account" {
         summary .bad { (t!("ui-revoke-browser")) span .unseen { " " (name) } "…" }
-        div .stack {
+        form .stack data-post="revoke-browser" data-body=(json!({ "whom": name })) {
             @if !paired.is_empty() {
-                button data-post="revoke-browser" data-body=(body(true)) {
-                    (t!("ui-revoke-with-paired", name, names = paired.join(", ")))
-                }
+                @let label = t!("ui-revoke-with-paired", names = paired.join(", "));
+                (switch(&label, "with_paired", false))
             }
-            button data-post="revoke-browser" data-body=(body(false)) {
-                (t!("ui-revoke-browser")) " " bdi { (name) }
-            }
+            @if affects_others { (optional_password(&t!("password"))) }
+            (outcome())
+            button { (t!("ui-revoke-browser")) " " bdi { (name) } }
         }
     } }
+}
+
+/// Returns a field that may stay empty. The program says when it needs the password.
+fn optional_password(label: &str) -> Markup {
+    html! { label { (label) input name="password" type="password" autocomplete="current-password"; } }
 }
 
 fn account_forms() -> Markup {
@@ -191,7 +195,7 @@ fn account_forms() -> Markup {
         }
         details #passwd name="account" {
             summary { (t!("ui-passwd")) }
-            form .stack data-do="changePassword" {
+            form .stack data-do="changePassword" data-unsure=(t!("error-password-unsure")) {
                 (field(&t!("password"), "old", "current-password"))
                 (new_secret(&t!("new-password"), "new"))
                 small { (t!("ui-remote-passwd-note")) }

@@ -6,6 +6,19 @@ use crate::account::{Account, LOG, SaveError};
 use crate::directory::managers::owner::SessionOwner;
 
 impl Account {
+    /// Returns the request that opens a session of this device, without an address.
+    pub(crate) fn login_request(&self) -> LoginRequest {
+        LoginRequest {
+            username: self.username.to_string(),
+            password: Secret(self.secrets().auth.to_string()),
+            device_id: self.device_id.to_string(),
+            device_name: self.device_name.clone(),
+            ip: None,
+            port: None,
+            address_statement: None,
+        }
+    }
+
     /// Compares password and recovery code with those that restored managers have. Returns `true`
     /// if they are the same, and records that.
     pub(crate) fn has_survived(&self, cluster: &Cluster, own: &OwnAccount) -> bool {
@@ -19,15 +32,7 @@ impl Account {
 
 impl SessionOwner for Account {
     fn login_for(&self, token: &Secret) -> Option<LoginRequest> {
-        (self.token().ok()?? == *token).then(|| LoginRequest {
-            username: self.username.to_string(),
-            password: Secret(self.secrets().auth.to_string()),
-            device_id: self.device_id.to_string(),
-            device_name: self.device_name.clone(),
-            ip: None,
-            port: None,
-            address_statement: None,
-        })
+        (self.token().ok()?? == *token).then(|| self.login_request())
     }
 
     fn adopt(&self, old: &Secret, new: &LoggedIn) -> bool {

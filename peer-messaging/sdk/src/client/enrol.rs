@@ -20,6 +20,7 @@ use crate::client::{Client, State};
 use crate::directory::managers::error::ManagerError;
 
 use crate::error::ClientError;
+use crate::profile::PASSWORD_CHANGE;
 use crate::profile::settings::parse_cluster_id;
 use crate::profile::vault::{Key, Vault, VaultError};
 
@@ -94,10 +95,15 @@ impl Client {
                 }
                 Err(error) => return Err(error.into()),
             }
-            account.confirm()?;
             self.profile().record_agreement(&self.managers().cluster().await?);
+            let enrolled = Enrolled { recovery_code: code };
+            if state.keeps_code {
+                self.seal_code(&account.key, &enrolled)?;
+            }
+            // This drops the vault's copy of the code, so nothing that can fail may follow.
+            account.confirm()?;
             self.hold(&mut state, account);
-            Ok(Enrolled { recovery_code: code })
+            Ok(enrolled)
         })
     }
 
@@ -163,6 +169,7 @@ impl Client {
             account.raise_sequence(reply.account.sequence);
             account.confirm()?;
             account.set_token(self.managers(), Some(reply.token))?;
+            self.profile().remove(PASSWORD_CHANGE)?;
             state.settings.username = Some(username);
             self.save_settings(&mut state)?;
             let account = self.hold(&mut state, account);
@@ -179,7 +186,8 @@ impl Client {
         })
     }
 
-    /// Opens the account's key and messages without asking managers. Fails with
+    /// Opens the account's key and messages. It needs no manager, and asks one briefly only after
+    /// an interrupted [`Client::change_password`]. Fails with
     /// [`ClientError::WrongPassword`], with [`ClientError::NoAccount`] in a profile without an
     /// account, and with [`ClientError::Unconfirmed`] while the registration is not finished.
     pub async fn unlock(&self, password: &Password) -> Result<(), ClientError> {
@@ -196,11 +204,12 @@ impl Client {
                 return Ok(());
             }
             let username = state.settings.username.clone().ok_or(ClientError::NoAccount)?;
-            let vault = self.profile().vault()?.ok_or(ClientError::NoAccount)?;
+            let mut vault = self.profile().vault()?.ok_or(ClientError::NoAccount)?;
             let cluster_id = state.settings.cluster_id.ok_or(ClientError::NoAccount)?;
             if vault.is_unconfirmed() {
                 return Err(ClientError::Unconfirmed(username.to_string()));
             }
+            self.settle_vault(&mut vault, &username, password).await?;
             let derived = keys_for_vault(Some(&vault), password, &username).await?;
             let account = self.open_vault(&state, cluster_id, &username, &derived, vault)?;
             self.managers().set_token(account.token()?);

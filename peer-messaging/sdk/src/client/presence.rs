@@ -115,6 +115,7 @@ impl Client {
             messenger: None,
             directory: None,
             presence: None,
+            keeps_code: old.keeps_code,
         };
         let (profile, managers) = (self.profile().clone(), self.managers().clone());
         Ok(Self {

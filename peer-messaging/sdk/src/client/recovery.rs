@@ -107,7 +107,13 @@ impl Client {
         self.seal_code(&self.state().await.account()?.key, new)
     }
 
-    fn seal_code(&self, key: &AccountKey, new: &Enrolled) -> Result<(), ClientError> {
+    /// Has a registration keep its code in the same way, so that no interruption loses it.
+    #[doc(hidden)]
+    pub async fn keep_code_of_registration(&self) {
+        self.state().await.keeps_code = true;
+    }
+
+    pub(super) fn seal_code(&self, key: &AccountKey, new: &Enrolled) -> Result<(), ClientError> {
         let sealed = vault::seal(&key.local_key(), RECOVERY_CODE, new.recovery_code.as_bytes())?;
         Ok(self.profile().write(self.profile().code_file(), &sealed.0)?)
     }

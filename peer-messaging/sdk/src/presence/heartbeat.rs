@@ -235,7 +235,19 @@ impl HeartbeatTask {
         }
     }
 
+    /// Finishes a change of the password whose answer was lost. The next heartbeat tries again.
+    async fn settle_password(&self) {
+        let PresenceContext { account, managers, .. } = &self.context;
+        if account.is_changing_password()
+            && let Ok(Ok(own)) = timeout(self.request_timeout(), managers.account()).await
+            && let Err(error) = account.settle_password(&own)
+        {
+            tracing::debug!(target: LOG, %error, "failed to save the new password");
+        }
+    }
+
     async fn send_heartbeat(&mut self) -> Result<Heartbeat, LeaseError> {
+        self.settle_password().await;
         if self.context.is_hidden {
             return self.check_session().await;
         }

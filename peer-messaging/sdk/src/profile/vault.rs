@@ -141,6 +141,15 @@ impl Vault {
         Ok(())
     }
 
+    /// Returns this vault under the password of `other`, which must have the same data key.
+    pub(crate) fn with_password_of(&self, other: &Self) -> Self {
+        Self {
+            data_key_by_password: other.data_key_by_password.clone(),
+            sealed_by_password: other.sealed_by_password.clone(),
+            ..self.clone()
+        }
+    }
+
     /// Lets another key of the account open the vault, in place of the one before.
     pub(crate) fn rekey(
         &mut self,
