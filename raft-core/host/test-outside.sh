@@ -19,9 +19,10 @@ clean_up() {
   (($? == 0)) || find "$scratch" -name '*.log' -exec tail -v -n 15 {} +
   if [[ $has_stack ]]; then
     docker stack rm seats
-    while [[ $(docker ps --all --quiet --filter name=seats_seats) ]]; do sleep 1; done
+    while [[ $(docker ps --all --quiet --filter name=seats_node) ]]; do sleep 1; done
     docker volume rm --force seats_data{1,2,3} seats_backups
-    docker image rm --force seats
+    docker image rm --force 127.0.0.1:0/seats:{1,2}
+    docker node update --label-rm=seats_node{1,2,3} "$(docker info --format '{{.Swarm.NodeID}}')" || true
   fi >/dev/null
   [[ -z $has_swarm ]] || docker swarm leave --force >/dev/null
   rm -rf "$scratch"
@@ -55,13 +56,13 @@ test_git() {
     docker swarm init --advertise-addr 127.0.0.1 >/dev/null
     has_swarm=yes
   fi
-  [[ -z $(docker volume ls -q -f name=^seats_; docker service ls -q -f name=seats_; docker images -q seats) ]] ||
+  [[ -z $(docker volume ls -q -f name=^seats_; docker service ls -q -f name=seats_; docker images -q 127.0.0.1:0/seats) ]] ||
     fail "Docker already has a stack, image or volume named after seats"
   has_stack=yes
   touch patches
   sed "s|path = \"../telegraph/[^\"]*\"|git = \"file://$root\"|" "$root/raft-core/host/TUTORIAL.md" | follow_tutorial
   local container clusters=()
-  for container in $(docker ps --quiet --filter name=seats_seats); do
+  for container in $(docker ps --quiet --filter name=seats_node); do
     timeout 60 sh -c "until docker exec $container /seats status --json | grep -q '\"answering\":3'; do sleep 1; done"
     clusters+=("$(docker exec "$container" /seats status --json | grep -o '"cluster_id":"[0-9a-f]*"')")
   done
