@@ -367,15 +367,39 @@ stage_drills() {
   cargo test --locked --test drills -- --ignored
 }
 
-# The manual's upgrades, restores and replacements of hosts, on three Docker engines.
-stage_swarm_hosts() {
+# Debian 13's engine has containerd's image store, and also runs on Debian 12.
+unpack_new_engine() (
+  local mirror package apt=(apt-get -qq -o "Dir=$tools/engine.apt" -o APT::Sandbox::User=root)
+  # shellcheck disable=SC2016 # The variable is apt's.
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
+  mkdir -p "$tools"/engine.apt/{etc/apt/{preferences,sources.list}.d,var/{lib/apt/lists,cache/apt/archives}/partial}
+  cd "$tools/engine.apt" || exit
+  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${mirror:-http://deb.debian.org/debian} trixie main" \
+    >etc/apt/sources.list
+  { "${apt[@]}" update && "${apt[@]}" download docker.io containerd; } || missing "Debian 13's docker.io and containerd"
+  for package in ./*.deb; do dpkg --extract "$package" root; done
+  mv root "$tools/engine"
+)
+
+drill_hosts() {
   need_compiler
   need_namespaces
   command -v dockerd >/dev/null || missing "a Docker engine"
   need ip iproute2
+  need curl curl
+  need jq jq
+  [[ -d $tools/engine ]] || unpack_new_engine
   need_programs
-  timeout --kill-after 60 3600 deploy/test-hosts.sh "$programs"
+  cargo build --locked --example seats
+  TELEGRAPH_NEW_ENGINE=$tools/engine TELEGRAPH_SEATS=${CARGO_TARGET_DIR:-target}/debug/examples/seats \
+    timeout --kill-after 60 3600 deploy/test-hosts.sh "$programs" "$@"
 }
+
+# The manual's upgrades, power cuts, restores and replacements of hosts, on three Docker engines.
+stage_swarm_hosts() { drill_hosts three_zones; }
+
+# The other layouts on several engines, and stacks whose voters have left their data.
+stage_swarm_layouts() { drill_hosts two_hosts one_host tutorial; }
 
 stage_live_alerts() {
   need_compiler

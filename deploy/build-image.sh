@@ -77,7 +77,10 @@ licences+=' AND LicenseRef-THIRD-PARTY'
 revision=$(git rev-parse HEAD 2>/dev/null || echo unknown)
 for image in "${images[@]}"; do
   tags=()
-  for name in ${tag:-$version latest}; do tags+=(--tag "${image#*:}:$name"); done
+  for name in ${tag:-$version latest}; do
+    [[ $image == client:* ]] || keep_image "${image#*:}:$name"
+    tags+=(--tag "${image#*:}:$name")
+  done
   quietly docker build --file deploy/Dockerfile --target "${image%:*}" "${tags[@]}" \
     --label "org.opencontainers.image.version=$version" --label "org.opencontainers.image.revision=$revision" \
     --label "org.opencontainers.image.licenses=$licences" "$context"

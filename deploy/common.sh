@@ -16,6 +16,10 @@ of_stack="label=com.docker.stack.namespace=$stack"
 people="label=org.telegraph.people=$stack"
 # shellcheck source=deploy/bucket.sh
 source "$deploy/bucket.sh"
+# shellcheck source=deploy/images.sh
+source "$deploy/images.sh"
+# shellcheck source=deploy/placement.sh
+source "$deploy/placement.sh"
 # shellcheck source=deploy/relay.sh
 source "$deploy/relay.sh"
 # shellcheck source=deploy/roster.sh
@@ -75,22 +79,6 @@ certs() {
   mkdir -p "$TELEGRAPH_CERTS"
   docker run --rm --user "$(id -u):$(id -g)" --volume "$TELEGRAPH_CERTS:/certs" "$(current_image)" \
     certs "$@" --dir /certs
-}
-
-# Prints the id of the image that TELEGRAPH_TAG names, or else of the one that managers run. That is not
-# always the one of their service, which may have failed to start. By an id, Docker does not look for
-# the image elsewhere first.
-current_image() {
-  local service running
-  service=$(voter_services 2>/dev/null | sed -n 1p) || true
-  running=$(containers | tail -n 1)
-  if [[ -n ${TELEGRAPH_TAG:-} || -z $service$running ]]; then
-    docker image inspect --format '{{.Id}}' "$image"
-  elif [[ -n $running ]]; then
-    docker container inspect --format '{{.Image}}' "$running"
-  else
-    running_voters | awk 'NR == 1 { print $3 }' | grep . || image_of "$service"
-  fi
 }
 
 # Starts a manager for people outside on each host. These never get a vote.
@@ -220,7 +208,13 @@ stopped_manager() {
 # Whether there is a leader, and this many voters, which all answer: `has_voters 5`, `has_voters '*'`.
 has_voters() {
   local status
-  status=$(manager status) && [[ $status == *"voters    "$1", all answer"* ]]
+  status=$(manager status) && [[ $status == *'voters    '$1', all answer'* ]]
+}
+
+# A restored cluster is healthy before it takes writes, and `health` then adds a note.
+takes_writes() {
+  local said
+  said=$(manager health) && [[ $said != *'takes no writes'* ]]
 }
 
 waits_for_restore() { [[ $(manager status 2>&1) == *'holds backups'* ]]; }
@@ -236,7 +230,7 @@ bring_online() {
   [[ -e $password ]] || (umask 022 && head -c 15 /dev/urandom | base64 >"$password")
   docker volume create --label "${people#label=}" "$name" >/dev/null
   local settings=(
-    --network "$stack" --read-only --cap-drop ALL --label "${people#label=}" --volume "$name:/profile"
+    --pull never --network "$stack" --read-only --cap-drop ALL --label "${people#label=}" --volume "$name:/profile"
     --volume "$(clients_ca):/ca.pem:ro" --env TELEGRAPH_CA=/ca.pem
     --volume "$password:/password:ro" --env TELEGRAPH_PASSWORD_FILE=/password
     --env TELEGRAPH_DNS=identity-manager --env "TELEGRAPH_SWEEP=$TELEGRAPH_SUBNET"
@@ -282,12 +276,14 @@ strangers() {
 
 # Removes people and managers with their data, and what `prepare` has created. Images stay.
 take_down() {
+  local service
   remove container "$people" --all
   remove volume "$people"
   docker service ls --quiet --filter "$of_jobs" 2>/dev/null | xargs --no-run-if-empty docker service rm >/dev/null || true
   wait_until "the relay to go" remove_relay
   wait_until "the managers and their network to go" remove_stack
   remove volume "$of_stack"
+  for service in manager{,-a,-b,-c}; do set_home "$service" 2>/dev/null || true; done
   # Others may use the Swarm by now.
   if [[ -e $created/swarm && -z $(docker service ls --quiet) ]]; then
     docker swarm leave --force >/dev/null
@@ -305,8 +301,9 @@ remove_stack() {
 is_empty() { [[ -z $(docker "$1" ls --quiet --filter "${@:2}") ]]; }
 
 remove() {
-  local found
+  local found options=(--force)
   found=$(docker "$1" ls --quiet --filter "${@:2}")
   # Containers are removed with the nameless volumes that only they have.
-  [[ -z $found ]] || docker "$1" rm --force $([[ $1 != container ]] || echo --volumes) $found >/dev/null
+  [[ $1 != container ]] || options+=(--volumes)
+  xargs --no-run-if-empty docker "$1" rm "${options[@]}" <<<"$found" >/dev/null
 }

@@ -24,6 +24,7 @@ services:
 
   relay:
     image: telegraph-relay:${TELEGRAPH_TAG:-latest}
+    pull_policy: never
     command: [serve, --key, /relay/relay.key]
     volumes: ["relay-key:/relay:ro"]
     # For Prometheus. This port is not published.

@@ -4,6 +4,7 @@
 
 x-manager: &manager
   image: telegraph-manager:${TELEGRAPH_TAG:-latest}
+  pull_policy: never
   command: [serve]
   environment:
     TELEGRAPH_BOOTSTRAP_EXPECT: "5"
@@ -36,6 +37,7 @@ services:
   # `roster` see the authority's key.
   certificates:
     image: telegraph-manager:${TELEGRAPH_TAG:-latest}
+    pull_policy: never
     command: [certs, init, --if-missing, --dir, /certs, --ca-key, /data/ca.key]
     network_mode: none
     healthcheck: {disable: true}
@@ -51,6 +53,7 @@ services:
   # manager at its socket, so that none speaks for another.
   roster:
     image: telegraph-manager:${TELEGRAPH_TAG:-latest}
+    pull_policy: never
     entrypoint: [/telegraph-manager, roster, renew, --data-dir, /managers/1,
       --compare, /managers/2, /managers/3, /managers/4, /managers/5,
       --dir, /certs, --ca-key, /data/ca.key, --clients-ca, /certs/clients-ca.pem]

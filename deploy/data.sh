@@ -34,20 +34,6 @@ files_mount() {
   echo "type=bind,\"source=${directory//\"/\"\"}\",target=/files"
 }
 
-# Runs a command of `volume` on all data volumes that a host may have: `on_volumes ARGUMENT... HOST`.
-# Swarm cannot list them, and forgets the numbers of tasks that it has scaled away.
-on_volumes() {
-  local host=${*: -1} service slot mounts=() paths=()
-  for service in $(voter_services) ${TELEGRAPH_PUBLIC_PORT:+public}; do
-    [[ $(hosts_of "$service") == *"$host"* ]] || continue
-    for slot in $(seq "$slots"); do
-      mounts+=(--mount "$(data_mount "$service-$slot" "/volumes/$service-$slot")")
-      paths+=("/volumes/$service-$slot")
-    done
-  done
-  job "$host" "${mounts[@]}" "$tool" volume "${@:1:$#-1}" "${paths[@]}" | sed "s/^/$host $(host_name "$host") /"
-}
-
 # Shows the data of all hosts, and sets `holder` and `survivor` to the host and the name of the newest.
 choose_survivor() {
   local found
@@ -124,6 +110,27 @@ planned_replicas() {
     /^manager/ { zone++; print $1, ($2 ? $2 : int((voters + zones - zone) / zones)) } $1 == "public"'
 }
 
+# Prints the lines of `replicas` whose voters have a host.
+hosted_replicas() {
+  local service count
+  while read -r service count; do
+    [[ $service == public || -z $(hosts_of "$service") ]] || echo "$service $count"
+  done <<<"$replicas"
+}
+
+hosted_voters() { hosted_replicas | awk '{ sum += $2 } END { print sum + 0 }'; }
+
+# The new cluster takes no writes until a majority of the expected managers vote. If zones have lost their
+# hosts, the others run the managers that are missing for that.
+plan_majority() {
+  local smallest
+  while (($(hosted_voters) <= voters / 2)); do
+    smallest=$(hosted_replicas | sort -k 2n | awk 'NR == 1 { print $1 }')
+    replicas=$(awk -v service="${smallest:?no host has a zone}" '{ print $1, $2 + ($1 == service) }' <<<"$replicas")
+    echo "${stack}_$smallest gets a further manager, because writes need a majority of $voters."
+  done
+}
+
 scale_to() { sed "s/^/${stack}_/; s/ /=/" | quietly xargs docker service scale --detach; }
 
 has_stopped() {
@@ -139,6 +146,7 @@ stop_managers() {
   before=$(services | grep -E '^(manager|public )')
   replicas=$(recall replicas)
   [[ -n $replicas ]] || replicas=$(planned_replicas)
+  plan_majority
   remember replicas "$replicas"
   trap give_up EXIT
   awk '{ print $1, 0 }' <<<"$replicas" | scale_to
@@ -152,9 +160,39 @@ give_up() {
   forget replicas
 }
 
+# Prints the image of a service, by the name that all hosts know if it is that of `tool`.
+runnable_image() {
+  local own
+  own=$(image_of "$1")
+  if is_same_image telegraph-manager "$own" "$tool"; then echo "$tool"; else echo "$own"; fi
+}
+
+# While nothing runs and no old data is left, the services can get their homes and their image's name.
+settle_services() {
+  local service name
+  for service in $(voter_services); do
+    is_pinnable "$service" || continue
+    set_home "$service" "$(free_home "$service")"
+    pin "$service"
+  done
+
+  while read -r service _; do
+    name=$(runnable_image "$service")
+    [[ $name == "$(image_of "$service")" ]] ||
+      quietly docker service update --detach --no-resolve-image --image "$name" "${stack}_$service"
+  done <<<"$replicas"
+}
+
+wait_for_writes() {
+  wait_until "the cluster to take writes" takes_writes ||
+    refuse "The data is restored, but the cluster takes no writes until $((voters / 2 + 1)) managers vote. Do not restore again." \
+      "\`docker stack ps --no-trunc $stack\` shows why managers do not run. Correct that, or start more where" \
+      "they can: docker service scale ${stack}_$first=$((voters / 2 + 1)). Then renew the roster: source deploy/common.sh; renew_roster"
+}
+
 # Swarm knows nothing of volumes, so the first manager is tied to the restored one until it runs.
 start_managers() {
-  local service count expected=0 update=(docker service update --detach --no-resolve-image "${stack}_$first")
+  local expected update=(docker service update --detach --no-resolve-image "${stack}_$first")
   step "starting the managers"
   quietly "${update[@]}" --constraint-add "node.id==$target" --replicas 1
   wait_for_update "$first"
@@ -163,9 +201,8 @@ start_managers() {
   trap - EXIT
   forget restoring
   forget replicas
-  while read -r service count; do
-    [[ $service == public || -z $(hosts_of "$service") ]] || expected=$((expected + count))
-  done <<<"$replicas"
+  wait_for_writes
+  expected=$(hosted_voters)
   wait_until "all voters" has_voters $((expected < voters ? expected : voters))
   offer_roster
   manager status || true
@@ -176,24 +213,25 @@ start_managers() {
 # Replaces the cluster by one from the backup that `sender` has at a path.
 replace_cluster() {
   for first in $(voter_services); do
-    target=$(hosts_of "$first" | sed -n 1p)
+    target=$(free_home "$first")
     [[ -z $target ]] || break
   done
   receiver=("${target:?no host has a zone}" --mount "$(data_mount "$first-1")")
   carry "$1" "/data/$now.incoming"
   stop_managers
   step "restoring $first-1 on $(host_name "$target")"
-  managers_job "${receiver[@]}" --hostname "$first-1" "$(image_of "$first")" \
+  managers_job "${receiver[@]}" --hostname "$first-1" "$(runnable_image "$first")" \
     restore "/data/$now.incoming" --data-dir "/data/restored-$now" >/dev/null
   remember restoring "$file"
   in_parallel "$hosts" on_volumes reset --restored "restored-$now"
+  settle_services
   start_managers
 }
 
 check_all_hosts() {
   [[ -z $absent ]] || refuse "nothing was changed, because these hosts could return with the old cluster: $absent." \
     "Bring them back, or remove them from the Swarm (docs/operating/swarm.md)"
-  check_image "$tool" "$hosts"
+  [[ -n $shared ]] || tool=$(shared_name telegraph-manager "$tool" "$hosts")
 }
 
 # Makes a file of this machine the backup that `sender` has at `path`.
@@ -271,7 +309,7 @@ recover() {
   [[ -z ${TELEGRAPH_BACKUP_RECIPIENTS:-} ]] || job "$holder" --mount "$(backups_mount)" "$tool" volume discard "$copy"
 }
 
-words=() from='' identity='' is_confirmed='' accepts_loss='' replicas=''
+words=() from='' identity='' is_confirmed='' accepts_loss='' replicas='' only=''
 while (($#)); do
   case $1 in
     --from) from=${2:?--from needs a host, a manager or a cluster}; shift ;;
@@ -295,16 +333,15 @@ recall_settings
 [[ $({ services; recall replicas; }) != *'public '[1-9]* ]] || : "${TELEGRAPH_PUBLIC_PORT:=8000}"
 tool=$(current_image)
 docker run --rm --network none "$tool" volume --help >/dev/null 2>&1 ||
-  refuse "this needs an image of 0.1.2 or later on all hosts, which the managers need not run: name it in TELEGRAPH_TAG"
+  refuse "this needs an image of 0.1.2 or later on all hosts. Copy it with save_images (docs/operating/swarm.md)." \
+    "If the managers run another, name it in TELEGRAPH_TAG"
 hosts=$(stack_hosts "$(voter_services)")
 absent=$(absent_hosts)
+# A backup or a list can do without a host that lacks the image.
+shared=$(shared_name telegraph-manager "$tool" "$hosts" 2>/dev/null) || true
+tool=${shared:-$(names_of telegraph-manager "$tool" | sed -n 1p)}
 voters=$(variables_of "$(voter_services | sed -n 1p)" | sed -n 's/^TELEGRAPH_BOOTSTRAP_EXPECT=//p')
-# The highest number that a task is known to have had. Five is the size of a new stack.
-slots=$({
-  echo "5 $voters $(wc -l <<<"$hosts")"
-  recall replicas
-  docker stack ps --format '{{.Name}}' "$stack" 2>/dev/null || true
-} | tr ' .' '\n' | grep -xE '[0-9]{1,2}' | sort -n | tail -n 1)
+slots=$(highest_slot)
 case ${words[0]} in
   backup) back_up ;;
   list) list ;;

@@ -42,7 +42,7 @@ current_relay_image() {
   if [[ -z ${TELEGRAPH_TAG:-} ]] && ! is_empty service "$of_relay"; then
     for_relays running_in | awk 'NR == 1 { print $3 }' | grep . || for_relays image_of
   else
-    docker image inspect --format '{{.Id}}' "$relay_image" ||
+    image_id "$relay_image" ||
       refuse "load or build the image of the relay and name it in TELEGRAPH_TAG, or give --relay off"
   fi
 }
@@ -60,10 +60,12 @@ relay_hosts() {
   fi
 }
 
+# Sets `checked_relay_image` to a name by which the relays' hosts can run their image.
 check_relays() {
-  local id
-  [[ -n ${TELEGRAPH_RELAY_ADDRESS:-} && -z ${is_forced:-} ]] || return 0
-  id=$(current_relay_image) && check_image "$id" "$(relay_hosts | grep -Fx "$(active_hosts)")"
+  local current
+  [[ -n ${TELEGRAPH_RELAY_ADDRESS:-} ]] || return 0
+  current=$(current_relay_image) &&
+    checked_relay_image=$(shared_name telegraph-relay "$current" "$(relay_hosts | grep -Fx "$(active_hosts)")")
 }
 
 # Creates, updates or removes the relays.
@@ -74,12 +76,13 @@ deploy_relay() (
     return
   fi
   step "a relay at $TELEGRAPH_RELAY_ADDRESS"
-  id=$(current_relay_image) || exit
+  [[ -n ${is_checked:-} ]] || check_relays || exit
   places=$(relay_hosts)
   [[ $TELEGRAPH_RELAY_ADDRESS != *,* ]] || export TELEGRAPH_RELAY_CHOICE='!=' TELEGRAPH_RELAY_NODE=none
   [[ -e $TELEGRAPH_CERTS/relay.key ]] || quietly certs init --if-missing
   for_relays undo_failed_update
-  TELEGRAPH_RELAY_IMAGE=$id TELEGRAPH_RELAY_PORT=${TELEGRAPH_RELAY_ADDRESS##*:} TELEGRAPH_RELAY_VERSION=$(relay_key_version) \
+  TELEGRAPH_RELAY_IMAGE=$checked_relay_image TELEGRAPH_RELAY_PORT=${TELEGRAPH_RELAY_ADDRESS##*:} \
+    TELEGRAPH_RELAY_VERSION=$(relay_key_version) \
     TELEGRAPH_RELAY_NODE=${TELEGRAPH_RELAY_NODE:-$places} TELEGRAPH_RELAY_REPLICAS=$(wc -l <<<"$places") \
     quietly docker stack deploy --resolve-image never --compose-file "$deploy/stack-relay.yml" "$stack-relay" || exit
   [[ -n ${is_forced:-} ]] || for_relays wait_for_update

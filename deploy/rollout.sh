@@ -15,8 +15,10 @@ deploy() (
   set -o pipefail
   local pause='' only='' is_leaderless=''
   recall_settings || exit
-  if [[ -n ${2:-} ]]; then new=$(docker image inspect --format '{{.Id}}' "$2"); else new=$(current_image); fi || exit
-  [[ -n ${is_checked:-} ]] || check_rollout "$1" "$new" || exit
+  if [[ -z ${is_checked:-} ]]; then
+    if [[ -n ${2:-} ]]; then new=$(image_id "$2"); else new=$(current_image); fi || exit
+    check_rollout "$1" "$new" || exit
+  fi
   # Only a new stack gets this by default: a further variable would restart an existing one.
   has_stack || export TELEGRAPH_WAIT_FOR_RESTORE=${TELEGRAPH_WAIT_FOR_RESTORE-true}
   save_settings && remember authorities "$(authorities)" || exit
@@ -24,22 +26,40 @@ deploy() (
   grep --quiet TELEGRAPH_REGISTRATION "$1" || : "${TELEGRAPH_REGISTRATION:=$(given_registration)}"
   choose_replicas "$1"
   TELEGRAPH_TLS_VERSION=$(tls_version) || exit
-  export TELEGRAPH_TLS_VERSION TELEGRAPH_MANAGER_IMAGE=$new
+  export TELEGRAPH_TLS_VERSION TELEGRAPH_MANAGER_IMAGE=$checked_image
   forget replicas
   running=$(running_voters) || exit
+  while read -r service home; do
+    [[ -n $home ]] || continue
+    drop_pending "$service" && set_home "$service" "$home" || exit
+  done <<<"$homes"
   if [[ -n ${is_forced:-} || -z $running ]]; then
     apply "$1"
     exit
   fi
   for service in $(in_order "$1"); do
+    only_service "$1" "$service" >"$created/service.yml"
+    if is_vacant "$service"; then
+      apply "$1" "$created/service.yml" || exit
+      continue
+    fi
     undo_failed_update "$service"
+    # As an update of its own, the pin stays when the next one is taken back.
+    if grep --quiet "^$service " <<<"$homes" && has_settled "$service" 2>/dev/null; then pin "$service" || exit; fi
     running=$(running_voters) is_leaderless=''
     wait_for_spare "$service" || exit
-    only_service "$1" "$service" >"$created/service.yml"
     ! needs_steps "$service" || update_in_steps "$1" "$service" || exit
     apply "$1" "$created/service.yml" && wait_for_update "$service" || exit
   done
 )
+
+# Swarm can forget the tasks that wait for a host while their service is updated. If a service has only such
+# tasks, this removes them, and `apply` then creates new ones.
+drop_pending() {
+  local states
+  states=$(docker service ps --filter desired-state=running --format '{{.CurrentState}}' "${stack}_$1" 2>/dev/null) || return 0
+  [[ $(cut -d ' ' -f 1 <<<"$states" | sort -u) != Pending ]] || quietly docker service scale --detach "${stack}_$1=0"
+}
 
 # Whether there is a quorum, which would not survive the loss of a service with several managers.
 needs_steps() {
@@ -65,19 +85,35 @@ update_in_steps() {
   done
 }
 
-# Fails if a rollout must not begin: `check_rollout FILE IMAGE`.
+# Fails if a rollout must not begin: `check_rollout FILE IMAGE`. It sets `checked_image` and `homes` for `deploy`.
 check_rollout() {
-  local service
   check_no_restore && check_backups "$2" || return
-  [[ -z ${is_forced:-} ]] || return 0
-  check_authority && check_certificates || return
-  for service in $(services | awk '/^manager-[abc] [1-9]/ { print $1 }'); do
-    [[ -n $(hosts_of "$service")$(running_in "$service") ]] ||
-      refuse "nothing was changed, because no host of zone ${service#*-} runs: bring one back, or replace it" || return
-  done
-  [[ -n $(services_in "$1") ]] || refuse "$1 has no services, or does not indent them by two spaces" || return
+  if [[ -z ${is_forced:-} ]]; then
+    check_authority && check_certificates && check_zones || return
+    [[ -n $(services_in "$1") ]] || refuse "$1 has no services, or does not indent them by two spaces" || return
+  fi
+
   [[ -z $(absent_hosts) ]] || echo "warning: these hosts need the image before they return: $(absent_hosts)" >&2
-  check_image "$2" "$(stack_hosts "$(services_in "$1")")"
+  checked_image=$(shared_name telegraph-manager "$2" "$(stack_hosts "$(services_in "$1")")") &&
+    homes=$(find_homes "$1" "$checked_image")
+}
+
+# Fails if the cluster counts on voters that have no host to run on.
+check_zones() {
+  local service active
+  for service in $(services | awk '/^manager(-[abc])? [1-9]/ { print $1 }'); do
+    [[ -z $(running_in "$service") ]] || continue
+    active=$(hosts_of "$service")
+    if ! is_vacant "$service"; then
+      [[ -n $active && $active == *"$(home_of "$service" | sed -n 1p)"* ]] ||
+        refuse "nothing was changed, because the host of $service does not run: bring it back, or replace it" || return
+    elif has_voters '*'; then
+      echo "warning: zone ${service#*-} has no host. When it has one again, repeat this command" >&2
+    else
+      refuse "nothing was changed, because zone ${service#*-} has no host. Replace it, or go on without its voters" \
+        "(docs/operating/swarm.md, \"Two hosts\")" || return
+    fi
+  done
 }
 
 # Secrets cannot be changed, so that their names follow their contents.
@@ -216,7 +252,7 @@ apply() (
   # Paths are relative to the first file.
   main=$(mktemp "$(dirname "$1")/.stack.XXXXXX" 2>/dev/null || mktemp) || exit
   trap 'rm "$main"' EXIT
-  cat "$file" >"$main"
+  with_pins "$file" >"$main" || exit
   quietly docker stack deploy --resolve-image never --compose-file "$main" "${parts[@]}" "$stack"
 )
 
@@ -242,7 +278,7 @@ has_stepped() {
 
 is_settled() {
   local service
-  for service in $(services | cut -d ' ' -f 1); do has_settled "$service" || return; done
+  for service in $(services | cut -d ' ' -f 1); do has_settled "$service" || is_vacant "$service" || return; done
 }
 
 # Takes back an update whose first task has not started or joined. That stops no working task, whereas

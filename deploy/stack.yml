@@ -4,11 +4,13 @@
 #   docker stack deploy --resolve-image never --compose-file deploy/stack.yml telegraph
 #
 # up.sh gives a new stack TELEGRAPH_WAIT_FOR_RESTORE: "true". Without up.sh, add that to the environment.
+# It also pins each service of voters to the host of its volumes. Without up.sh, or if you edit a
+# `placement`, make sure that only one host fits it.
 
 version: "3.8"
 
 x-manager: &manager
-  # Without a registry, the image's id: Docker then does not look for it elsewhere first.
+  # up.sh gives a name that no registry can serve (images.sh). For the default, Swarm asks Docker Hub first.
   image: ${TELEGRAPH_MANAGER_IMAGE:-telegraph-manager:latest}
   environment: &environment
     TELEGRAPH_BOOTSTRAP_EXPECT: "${TELEGRAPH_VOTERS:-5}"

@@ -24,6 +24,7 @@ services() {
 
 voter_services() { services | awk '/^manager/ { print $1 }'; }
 service_field() { docker service inspect --format "$2" "${stack}_$1"; }
+has_service() { service_field "$1" '{{.ID}}' >/dev/null 2>&1; }
 template_of() { service_field "$1" "{{with .Spec.TaskTemplate}}$2{{end}}"; }
 image_of() { template_of "$1" '{{.ContainerSpec.Image}}'; }
 variables_of() { template_of "$1" '{{join .ContainerSpec.Env "\n"}}'; }
@@ -61,11 +62,12 @@ active_hosts() {
   docker node ls "$@" --format '{{.ID}} {{.Status}} {{.Availability}}' | sed -n 's/ Ready Active$//p' | sort
 }
 
-# Prints those on which a service may run.
+zone_filter() { if [[ $1 == manager ]]; then echo role=manager; else echo "node.label=telegraph.zone=${1#*-}"; fi; }
+
+# Prints those on which a service may run, or may have run before it was pinned.
 hosts_of() {
   case $1 in
-    manager) active_hosts --filter role=manager ;;
-    manager-*) active_hosts --filter "node.label=telegraph.zone=${1#*-}" ;;
+    manager | manager-*) active_hosts --filter "$(zone_filter "$1")" ;;
     *) active_hosts ;;
   esac
 }
@@ -155,13 +157,3 @@ in_parallel() (
   for process in "${started[@]}"; do wait "$process" || code=1; done
   exit "$code"
 )
-
-# Fails unless hosts have an image, and can run its program: `check_image IMAGE HOSTS`.
-check_image() {
-  in_parallel "$2" runs_image "$1" ||
-    refuse "nothing was changed. Copy the images to each host: docker save $image $relay_image | ssh HOST docker load"
-}
-
-runs_image() {
-  if [[ $2 == "$(this_host)" ]]; then docker run --rm --network none "$1" --version; else job "$2" "$1" --version; fi >/dev/null
-}

@@ -85,6 +85,71 @@ test_data_that_could_bring_the_quorum_back_is_not_deleted() {
   [[ $(grep -c '^volume rm' "$work/volume-calls") == 3 ]]
 }
 
+# A zone of the hosts a and b. `labelled`, `data_on`, `tasks_on` and `down` are lists of them.
+mock_zone() {
+  # shellcheck source=/dev/null
+  source "$work/common.sh"
+  zone_of() { printf '%s\n' a b; }
+  hosts_of() { zone_of | grep -vx "${down:-}"; }
+  this_host() { echo a; }
+  home_of() { xargs -n 1 <<<"${labelled:-}"; }
+  is_pinned() { [[ -n ${pinned:-} ]]; }
+  running_in() { xargs -rn 1 echo manager-1 <<<"${tasks_on:-}"; }
+  has_voters() { [[ -z ${no_quorum:-} ]]; }
+  mock_job() { [[ ${data_on:-} != *"$1"* ]] || echo 'manager-1 stopped T1-I9 cluster'; }
+}
+
+test_voters_are_pinned_where_their_data_is() {
+  mock_zone
+  local find=(find_homes "$scripts/stack-single.yml" image)
+  ends 0 '^manager a$' "${find[@]}"
+  labelled=b ends 0 '^manager b$' "${find[@]}"
+  labelled=a data_on=b ends 0 '^manager b$' "${find[@]}"
+  tasks_on=a no_quorum=yes data_on=b ends 0 '^manager b$' "${find[@]}"
+  tasks_on=b data_on='a b' ends 0 '^manager b$' "${find[@]}"
+  pinned=yes labelled=b data_on='a b' ends 0 '^manager b$' "${find[@]}"
+}
+
+test_no_host_is_guessed_for_voters() {
+  mock_zone
+  local find=(find_homes "$scripts/stack-single.yml" image)
+  labelled=a tasks_on='a b' data_on='a b' ends 1 'b manager-1 stopped.*several hosts.*Voters and their data' "${find[@]}"
+  down=b data_on=a ends 1 'cannot be asked' "${find[@]}"
+  pinned=yes labelled='a b' ends 1 'label-rm' "${find[@]}"
+  pinned=yes ends 1 'would begin empty' "${find[@]}"
+  data_on='a b' ends 1 'manager-a has data on several hosts' find_homes "$scripts/stack.yml" image
+}
+
+test_each_layout_pins_all_its_voters() {
+  mock_zone
+  local file
+  for file in "$scripts"/stack{,-single,-three-zones}.yml; do
+    homes=$(find_homes "$file" image) with_pins "$file" | sed -n 's/.*, node.labels.telegraph_\(.*\) == data]}$/\1/p' |
+      diff - <(services_in "$file" | grep -v public)
+  done
+}
+
+test_a_restore_starts_a_majority_and_fails_while_writes_are_held() {
+  mkdir "$work/held"
+  cp "$work"/*.sh "$work/held"
+  cat >>"$work/held/common.sh" <<'END'
+services() { printf '%s\n' 'manager-a 3' 'manager-b 2'; }
+hosts_of() { [[ $1 == manager-a ]] || echo b; }
+variables_of() { echo TELEGRAPH_BOOTSTRAP_EXPECT=5; }
+xargs() { cat >>"$deploy/arguments"; }
+mock_job() { echo "$*" >>"$deploy/arguments"; }
+wait_for_update() { true; }
+offer_roster() { true; }
+manager() { echo "voters    3, all answer $note"; }
+END
+  local restore=("$work/held/data.sh" restore --yes b:/backups/one.backup)
+  export TELEGRAPH_PATIENCE=0
+  note='' ends 0 'manager-b gets a further manager' "${restore[@]}"
+  grep --quiet -x telegraph_manager-b=3 "$work/held/arguments"
+  note='the restored cluster takes no writes' ends 1 'until 3 managers vote.*scale telegraph_manager-b=3' "${restore[@]}"
+  [[ $(<"$work/held/arguments") != *--no-hold* ]]
+}
+
 test_a_volume_on_kubernetes_is_examined_while_the_others_exist() {
   jq() { cat >/dev/null; echo 0; }
   kubectl() {

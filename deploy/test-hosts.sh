@@ -1,21 +1,38 @@
 #!/usr/bin/env bash
-# Operates a Swarm of three Docker engines with the commands of docs/operating/swarm.md: failed and
-# repeated upgrades, the loss of the first host, a restore, and the loss of two hosts. People behind NAT
-# talk all along. It needs root, Docker and iproute2.
+# Operates Swarms of several Docker engines with the commands of docs/operating/swarm.md. It needs root,
+# Docker, iproute2, curl and jq.
 #
-#   deploy/test-hosts.sh PROGRAMS [STEP...]
+#   deploy/test-hosts.sh PROGRAMS [PART | STEP]...
 #
-# PROGRAMS is the directory of the built programs. If TELEGRAPH_LAB names a directory, the hosts stay
-# there until the step `end`, so that a later call can go on with further steps.
+#   three_zones  power cuts, failed upgrades, lost hosts and restores, while people behind NAT talk (the default)
+#   two_hosts    five managers on two hosts, each of which is lost
+#   one_host     the stack for one host in a larger Swarm, whose voters have spread over it
+#   tutorial     the stack of raft-core/host/TUTORIAL.md, with the program that TELEGRAPH_SEATS names
+#
+# PROGRAMS is the directory of the built programs. If TELEGRAPH_NEW_ENGINE names an unpacked Docker Engine 26 or
+# later, one host has containerd's image store. If TELEGRAPH_LAB names a directory, the hosts stay there until
+# the step `end`, so that a later call can go on with further steps.
 # shellcheck disable=SC2317 # The steps are called by their names.
 set -euo pipefail
 if [[ ! -x ${1:-}/telegraph ]]; then
-  sed -n '2,9s/^# \?//p' "$0" >&2
+  sed -n '/^# shellcheck/q; 2,$s/^# \?//p' "$0" >&2
   exit 2
 fi
-programs=$(realpath "$1") steps=("${@:2}")
-((${#steps[@]})) || steps=(hosts install missing_image failed_upgrade rollback upgrade lost_host replacement
-  backup restore stopped lost_quorum recovery)
+programs=$(realpath "$1") steps=()
+seats=$(realpath -m "${TELEGRAPH_SEATS:-$programs/examples/seats}")
+new_engine=${TELEGRAPH_NEW_ENGINE:+$(realpath "$TELEGRAPH_NEW_ENGINE")}
+shift
+for name in "${@:-three_zones}"; do
+  case $name in
+    three_zones)
+      steps+=(hosts install power_cuts missing_image failed_upgrade rollback upgrade lost_host replacement
+        backup restore stopped lost_quorum recovery) ;;
+    two_hosts) steps+=(pair moved_tag without_a second_host three_and_two without_b) ;;
+    one_host) steps+=(spread gathering strays pinned_power_cuts) ;;
+    tutorial) steps+=(hosts seats_strays seats_spread seats_power_cuts seats_replacement) ;;
+    *) steps+=("$name") ;;
+  esac
+done
 work=${TELEGRAPH_LAB:-$(mktemp -d)} is_kept=${TELEGRAPH_LAB:+yes}
 unset "${!TELEGRAPH_@}"
 export TELEGRAPH_CREATED=$work TELEGRAPH_PATIENCE=240
@@ -24,6 +41,10 @@ source deploy/common.sh
 source deploy/tests/drills.sh
 source deploy/tests/stack-drills.sh
 source deploy/tests/hosts.sh
+source deploy/tests/power-cuts.sh
+source deploy/tests/two-hosts.sh
+source deploy/tests/one-host.sh
+source deploy/tests/tutorial.sh
 # The fourth engine is outside the Swarm, and has the people.
 export DOCKER_HOST=unix://$lab/home/docker.sock
 addresses=$(address_of a),$(address_of b),$(address_of c)
@@ -35,9 +56,10 @@ on() {
 }
 
 # Runs a line that the manual must have, with values for its placeholders: `manual HOST LINE [WORD=VALUE]...`.
+# `page` names another manual.
 manual() {
   local line=$2 pair
-  grep --quiet --fixed-strings -- "$line" docs/operating/swarm.md || refuse "the manual lacks: $line" || return
+  grep --quiet --fixed-strings -- "$line" "${page:-docs/operating/swarm.md}" || refuse "the manual lacks: $line" || return
   for pair in "${@:3}"; do line=${line//"${pair%%=*}"/"${pair#*=}"}; done
   on "$1" "$line"
 }
@@ -55,7 +77,7 @@ derive() { printf 'FROM %s:old\n%s\n' "${1%:*}" "$2" | quietly docker build --ta
 
 copy_images() {
   local host
-  docker save --output "$work/images" "telegraph-"{manager,relay}":$1"
+  save_images "$1" >"$work/images"
   for host in "${@:2}"; do at "$host" load --input "$work/images"; done
 }
 
@@ -67,7 +89,7 @@ tasks_at() {
 
 all_run() {
   [[ $(on b 'running_in manager-{a,b,c} public; for_relays running_in' |
-    grep -cF "$(docker image inspect --format '{{.Id}}' "telegraph-"{manager,relay}":$1")") == 9 ]]
+    grep -cF "$(for name in telegraph-{manager,relay}; do lasting_name "$name" "$name:$1"; done)") == 9 ]]
 }
 
 # Registers a person behind a NAT of their own, and keeps them online: `welcome NAME LINK`.
@@ -93,23 +115,24 @@ meets_alice() {
   says '"path":"relayed"' telegraph "$2" contacts --json
 }
 
-# Checks on each host that there is one whole cluster, with these accounts.
+# Checks on each host that there is one whole cluster, with these accounts apart from guests.
 has_accounts() {
   local host
   for host in a b c; do
     wait_until "all to confirm" says "3 of its 3 managers confirm" on "$host" 'manager status'
-    [[ $(on "$host" 'manager account list' | awk 'NR > 1 { print $1 }' | xargs) == "$*" ]]
+    [[ $(on "$host" 'manager account list' | awk 'NR > 1 && !/^guest/ { print $1 }' | xargs) == "$*" ]]
   done
   wait_until "the published ports" on b 'has_public 3'
   [[ $(on b 'manager status') != *rival* ]]
   says "strict    on" on b 'manager roster show'
 }
 
-# Joins a new machine, which has the images of one version only: `add_host HOST SWARM_MANAGER TAG`.
+# Joins a new machine, which has the images of one version only: `add_host HOST SWARM_MANAGER [TAG]`.
 add_host() {
   start_host "$1"
   clone_to "$1"
-  copy_images "$3" "$1"
+  [[ -z ${3:-} ]] || copy_images "$3" "$1"
+  [[ $1 != b || -z $new_engine ]] || says io.containerd.snapshotter at b info
   # Docker waits for only 20 s, and then goes on joining in the background.
   on "$1" "$(manual "$2" 'docker swarm join-token manager' | grep 'docker swarm join')" ||
     wait_until "host $1 to join" manual "$1" 'docker node ls'
@@ -119,7 +142,7 @@ add_host() {
 
 remove_host() { wait_until "the removal" manual "$2" 'docker node rm --force HOST' "HOST=host-$1"; }
 
-step_hosts() {
+build_images() {
   start_switch
   start_host home
   deploy/build-image.sh --quick --programs "$programs" --tag old
@@ -128,11 +151,28 @@ step_hosts() {
   docker tag telegraph-relay:{old,picky}
   derive telegraph-manager:new 'LABEL new=yes'
   derive telegraph-relay:new 'LABEL new=yes'
+  (umask 022 && echo "a password for this drill" >"$work/password")
+}
+
+# Removes what an earlier part has left, and makes a Swarm of host a.
+new_swarm() {
+  local host
+  [[ -e $lab/home/pid ]] || build_images
+  for host in a b c; do [[ ! -e $lab/$host/pid ]] || lose_host "$host"; done
+  remove container "name=^$stack-" --all
+  remove volume dangling=true
+  docker network prune --force
+  rm -rf "$work"/{copy,acknowledged}
+
   start_host a
   clone_to a
-  copy_images old a
   manual a 'docker swarm init --advertise-addr ADDRESS' "ADDRESS=$(address_of a)"
   at a node update --label-add telegraph.zone=a host-a
+}
+
+step_hosts() {
+  new_swarm
+  copy_images old a
   add_host b a old
   add_host c a old
 }
@@ -147,10 +187,15 @@ step_install() {
   # The copy does not know of this.
   on a 'renew_roster --strict on'
   manual a settings >"$work/settings"
-  (umask 022 && echo "a password for this drill" >"$work/password")
   welcome alice "$(grep -o 'telegraph:invite/.*' <<<"$said")"
   refuses invitation telegraph alice --profile /profile/other register mallory --invitation "$(grep -o 'telegraph:invite/.*' <<<"$said")"
   meets_alice b bob
+}
+
+step_power_cuts() {
+  cut_managers_thrice
+  has_accounts alice bob
+  writes alice bob "after the power cuts"
 }
 
 step_missing_image() {
@@ -189,7 +234,7 @@ step_upgrade() {
   set -m
   upgrade_to a new &
   set +m
-  wait_until "zone a to restart" says "$(docker image inspect --format '{{.Id}}' telegraph-manager:new)" on a 'image_of manager-a'
+  wait_until "zone a to restart" says "$(lasting_name telegraph-manager telegraph-manager:new)" on a 'image_of manager-a'
   kill -KILL -- -$!
   refuses "lacks the stack's certificates" upgrade_to c new
   give_certificates c
@@ -283,6 +328,10 @@ clean_up() {
 
 mkdir -p "$lab"
 trap clean_up EXIT
+for name in "${steps[@]}"; do
+  [[ $name == end ]] || declare -F "step_$name" >/dev/null || refuse "there is no part or step '$name'" || exit 2
+done
+[[ -n $new_engine ]] || echo "Without TELEGRAPH_NEW_ENGINE, all hosts have the same image store." >&2
 trap 'exit 130' INT TERM
 for name in "${steps[@]}"; do
   [[ $name != end ]] || { is_kept=''; break; }

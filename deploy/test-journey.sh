@@ -128,7 +128,7 @@ for layout in "${layouts[@]}"; do
   declare -F "${layout}_up" >/dev/null || { echo "there is no layout '$layout'" >&2; exit 2; }
 done
 log=$(mktemp) failed=0
-trap 'docker image rm "$image" "$client_image" "$relay_image" >/dev/null; rm -rf "$log" "$created"' EXIT
+trap 'remove_images "$image" "$client_image" "$relay_image" >/dev/null; rm -rf "$log" "$created"' EXIT
 quietly deploy/build-image.sh --quick --programs "$programs" --tag "$TELEGRAPH_TAG"
 set +e
 for layout in "${layouts[@]}"; do

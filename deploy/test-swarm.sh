@@ -52,8 +52,8 @@ clean_up() {
     unset DOCKER_HOST
   fi
   take_down
-  [[ -z ${programs:-} ]] || docker image rm "$image" "$client_image" "$relay_image"
-  docker image rm telegraph-manager:other
+  [[ -z ${programs:-} ]] || remove_images "$image" "$client_image" "$relay_image"
+  remove_images telegraph-manager:other
 }
 trap 'clean_up >/dev/null 2>&1' EXIT
 trap 'exit 130' INT TERM

@@ -105,6 +105,8 @@ check_relays
 is_checked=yes
 if (($(active_hosts | wc -l) > 2 && $(docker node ls --quiet --filter role=manager | wc -l) < 3)); then
   echo "warning: the loss of one host can stop the Swarm. Make three hosts its managers: docker node promote HOST" >&2
+elif [[ $(docker node ls --quiet | wc -l) == 2 && -n $(docker node ls --quiet --filter role=worker) ]]; then
+  echo "warning: the other host cannot take over from this one, unless it manages the Swarm too: docker node promote HOST" >&2
 fi
 deploy_relay
 has_stack || { is_new=yes; rm -f "$TELEGRAPH_CERTS/clients-ca.pem"; }

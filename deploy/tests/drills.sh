@@ -20,6 +20,16 @@ mend_roster() {
   wait_until "$1 managers to confirm" says "$1 of its $1 managers confirm" manager status
 }
 
+# Removes the tags of test images, and the lasting names of those that have no other tag.
+remove_images() {
+  local name tags
+  for name; do
+    tags=$(docker image inspect --format '{{range .RepoTags}}{{println .}}{{end}}' "$name") || continue
+    [[ $(grep -cvF "$no_registry/" <<<"$tags") == 1 ]] || tags=$name
+    xargs docker image rm --force <<<"$tags"
+  done
+}
+
 scale() { quietly docker service scale --detach "${stack}_manager=$1"; }
 
 cluster_id() { manager status | awk '$1 == "cluster" { print $2 }'; }

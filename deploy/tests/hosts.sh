@@ -1,6 +1,8 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2154 # The variables are those of common.sh.
 # Three Docker hosts on this machine, each with an engine and a network of its own, joined by a switch.
-# Needs root. To be sourced after common.sh, by test-swarm.sh and test-hosts.sh.
+# Needs root. To be sourced after common.sh, by test-swarm.sh and test-hosts.sh. If `new_engine` names
+# an unpacked Docker Engine of version 26 or later, host b runs that, with containerd's image store.
 
 hosts=(a b c)
 lab=$created/lab
@@ -18,6 +20,11 @@ start_switch() {
 }
 
 start_host() {
+  power_on "$1"
+  wait_until "the engine of host $1" at "$1" info
+}
+
+power_on() {
   local other
   # A replacement has the address of a lost host, whose network card the others still remember.
   for other in "${hosts[@]}" home; do
@@ -30,7 +37,6 @@ start_host() {
   ip -n "telegraph-$1" link set eth0 up
   ip -n "telegraph-$1" link set lo up
   start_engine "$1"
-  wait_until "the engine of host $1" at "$1" info
 }
 
 start_hosts() {
@@ -53,11 +59,15 @@ start_hosts() {
 
 # Starts an engine that sees its own network, processes, /run and data.
 start_engine() {
-  local own=$lab/$1
+  local own=$lab/$1 path=$PATH
   mkdir -p "$own"/{data,cgroup}
   # Not the settings of this machine's engine.
   echo '{}' >"$own/daemon.json"
-  nsenter --net="/run/netns/telegraph-$1" unshare --mount-proc --pid --kill-child --uts --propagation private bash -c "
+  if [[ $1 == b && -n ${new_engine:-} ]]; then
+    echo '{"features": {"containerd-snapshotter": true}}' >"$own/daemon.json"
+    path=$new_engine/usr/sbin:$new_engine/usr/bin:$PATH
+  fi
+  PATH=$path nsenter --net="/run/netns/telegraph-$1" unshare --mount-proc --pid --kill-child --uts --propagation private bash -c "
     hostname host-$1
     mount --rbind /sys/fs/cgroup $own/cgroup
     mount -t sysfs sysfs /sys
@@ -66,19 +76,28 @@ start_engine() {
     dockerd --config-file $own/daemon.json --host unix://$own/docker.sock --data-root $own/data --exec-root /run/docker \
       --pidfile /run/docker.pid --cgroup-parent /telegraph-$1 --exec-opt native.cgroupdriver=cgroupfs &
     wait
-  " >"$own/log" 2>&1 &
+  " >>"$own/log" 2>&1 &
   echo $! >"$own/pid"
   disown
 }
 
+# Ends all processes of these hosts at once. Their files stay, also those that were not synced.
+power_off() {
+  local host
+  for host; do kill -KILL "$(<"$lab/$host/pid")" || true; done
+  for host; do
+    ip -n telegraph-switch link delete "plug-$host"
+    wait_until "host $host to end" has_ended "$host"
+    ip netns delete "telegraph-$host"
+    rm "$lab/$host/pid"
+    find /sys/fs/cgroup/{,*/}"telegraph-$host" -depth -type d -delete 2>/dev/null || true
+  done
+}
+
 # Ends a host without warning, with all its processes and files.
 lose_host() {
-  ip -n telegraph-switch link delete "plug-$1"
-  kill -KILL "$(<"$lab/$1/pid")" || true
-  wait_until "host $1 to end" has_ended "$1"
-  ip netns delete "telegraph-$1"
+  power_off "$1"
   wait_until "its files to go" rm -rf "${lab:?}/$1"
-  find /sys/fs/cgroup/{,*/}"telegraph-$1" -depth -type d -delete 2>/dev/null || true
 }
 
 has_ended() { [[ -z $(ip netns pids "telegraph-$1") ]]; }

@@ -159,7 +159,7 @@ drill_deaf_version() {
   up
   local before working other=telegraph-manager:deaf
   working=$(image_of manager)
-  trap 'docker image rm --force telegraph-manager:deaf >/dev/null 2>&1 || true' EXIT
+  trap 'remove_images telegraph-manager:deaf >/dev/null 2>&1 || true' EXIT
   printf 'FROM %s\nENV TELEGRAPH_RAFT_LISTEN=127.0.0.1:7000\n' "$image" | quietly docker build --tag "$other" -
   for _ in 1 2; do
     TELEGRAPH_PATIENCE=30 says "does not join" deploy "$single" "$other"

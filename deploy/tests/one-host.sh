@@ -1,0 +1,64 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2154 # The variables are those of test-hosts.sh.
+# Part of test-hosts.sh: stack-single.yml in a Swarm with several managers, as 0.1.2 has deployed it. It has
+# no pin, and knows its image by the id.
+
+voters_on() { at "$1" ps --filter "name=^${stack}_manager\." --format '{{.Names}}' | awk -F . '{ print "manager-" $2 }'; }
+has_voters_on() { [[ $(voters_on "$1" | wc -l) == "$2" ]]; }
+set_availability() { manual a "docker node update --availability $1 HOST" "HOST=host-$2"; }
+
+step_spread() {
+  local host before
+  new_swarm
+  add_host c a
+  for host in a c; do docker save telegraph-manager:old | at "$host" load; done
+  # up.sh does not pin a placement that is written in another way.
+  sed 's/\[\(node.role == manager\)\]/[ \1 ]/' deploy/stack-single.yml >"$lab/a/deploy/unpinned.yml"
+  TELEGRAPH_TAG=old TELEGRAPH_MAX_ROUND_TRIP=1s on a \
+    "deploy/up.sh --stack deploy/unpinned.yml --managers 3 --no-people --publish 8000 --address $addresses"
+  [[ $(on a 'image_of manager') == sha256:* ]]
+  serves_guest a guest1
+
+  before=$(tasks_at a c)
+  refuses "has data on several hosts" on a 'deploy/up.sh --no-people --stack deploy/stack-single.yml'
+  [[ $(tasks_at a c) == "$before" ]]
+}
+
+step_gathering() {
+  local name before
+  set_availability pause c
+  for name in $(voters_on c); do
+    manual c "manager member can-restart NAME && docker stop \$(container_of NAME)" "NAME=$name"
+    wait_until "$name to vote on host a" on a "docker exec \$(container_of $name) /telegraph-manager health && has_voters 3"
+    manual a renew_roster
+  done
+  set_availability active c
+
+  before=$(tasks_at a c)
+  on a 'deploy/up.sh --no-people --stack deploy/stack-single.yml; is_pinned manager'
+  [[ $(tasks_at a c) == "$before" ]]
+  serves_guest a guest2
+}
+
+# All voters land on the host with the outdated volumes. A host with the other image store has joined too.
+step_strays() {
+  local host
+  on a "docker service update --detach --no-resolve-image --constraint-rm '$(pin_of manager)' --replicas 0 ${stack}_manager"
+  wait_until "the voters to end" has_voters_on a 0
+  set_availability pause a
+  at a service scale --detach "${stack}_manager=3"
+  wait_until "the voters to stray" on a 'has_settled manager'
+  set_availability active a
+  refuses "has data on several hosts" on a 'deploy/up.sh --no-people'
+
+  add_host b a
+  for host in b c; do on a save_images | at "$host" load; done
+  manual a 'docker service scale --detach telegraph_manager=0'
+  wait_until "the voters to end" has_voters_on c 0
+  manual b 'deploy/data.sh recover --accept-loss'
+  on a 'is_pinned manager; renew_roster --force'
+  has_voters_on a 3
+  serves_guest a guest3
+}
+
+step_pinned_power_cuts() { cut_managers_thrice; }
