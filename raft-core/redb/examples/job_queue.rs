@@ -26,6 +26,9 @@ pub(crate) use job_queue::queue::{Command, Found, Query, Queue, Reply};
 const TIMEOUT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// Well below the time that a lease gets after an outage, so that a lost call does not use it up.
+const COMPLETE_TIMEOUT: Duration = Duration::from_secs(4);
+
 #[derive(Parser)]
 pub(crate) struct Arguments {
     /// Addresses of all members, separated by commas. The first is the preferred leader.
@@ -147,8 +150,8 @@ async fn work((commands, queries): &Remote, lease_ms: u32, work_ms: u64) -> Resu
     println!("Took {name:?} under {lease}");
     sleep(Duration::from_millis(work_ms)).await;
     let complete = Command::Complete { name: name.clone(), lease, result: name.to_uppercase() };
-    // If this fails, the lease expires and the job is done again.
-    let reply = commands.propose(&complete, TIMEOUT).await?;
+    // The lease outlasts an outage, so the result is still wanted after it.
+    let reply = persist(|| commands.propose(&complete, COMPLETE_TIMEOUT)).await;
     println!("{:?} {name:?} under {lease}", reply.value);
     Ok(())
 }

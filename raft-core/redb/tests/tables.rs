@@ -23,6 +23,7 @@ mod tables {
     mod job_queue;
     mod kept_stores;
     mod keys;
+    mod leases;
     mod low_disk;
     mod member;
     mod office;
