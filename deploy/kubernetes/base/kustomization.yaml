@@ -10,6 +10,8 @@ configMapGenerator:
       - SEATS_DISCOVERY_DNS=seats-peers
       # The top of a volume belongs to root, and may hold lost+found.
       - SEATS_DATA_DIR=/data/node
+      # A backup is copied here to be verified. The only other writable place, /dev/shm, has 64 MiB.
+      - TMPDIR=/data
       - SEATS_CA=/secrets/tls/ca.crt
       - SEATS_CERT=/secrets/tls/tls.crt
       - SEATS_KEY=/secrets/tls/tls.key

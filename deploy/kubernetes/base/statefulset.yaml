@@ -5,7 +5,8 @@ metadata:
 spec:
   serviceName: seats-peers
   replicas: 3
-  # No pod is ready without a quorum, so none may wait for another to start. Updates still go one by one.
+  # No pod is ready without a quorum, so none may wait for another to start.
+  # Kubernetes then updates a pod even while one with a lower number is down, so use ../upgrade.sh.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: seats}
@@ -30,6 +31,8 @@ spec:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          # Otherwise a control plane counts as an empty machine, and two workers take only two pods.
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: {app.kubernetes.io/name: seats}
         - topologyKey: topology.kubernetes.io/zone

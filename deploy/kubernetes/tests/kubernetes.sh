@@ -23,7 +23,7 @@ if (($$ != 1)); then
 fi
 trap 'exit 130' INT TERM
 cd
-cp -r "$tests"/../{base,monitoring,revive.sh} .
+cp -r "$tests"/../{base,monitoring,revive.sh,upgrade.sh} .
 prepare_network
 create_store "$node_address"
 

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The steps of kubernetes.sh, in their order. They pass their state on in files.
 
-declare -g backups
+declare -g backups image
 all=(--selector app.kubernetes.io/name=seats)
 
 # Calls the service once, or the pod named in `at`. Takes the name of a token, a path, and options of curl.
@@ -110,11 +110,58 @@ upgrade_at_the_second_attempt() {
   refuses 'disruption budget' evict seats-0
   eventually observed 'ALERTS{alertname="NodeAway", name="seats-2"}'
   tag=2 manual upgrade
+  says 'Something else has changed' cat rollout.log
 }
 
 step_sell_through_an_upgrade() {
   while_selling upgrade_at_the_second_attempt
   says '^(\S+:2 ?){3}$' of_pods 'status.containerStatuses[0].image'
+}
+
+# Keeps a pod down until it is replaced.
+break_pod() {
+  kubectl set image "pod/$1" "seats=$image:missing"
+  kubectl wait "pod/$1" --for condition=Ready=false --timeout 5m
+  eventually says ImagePull kubectl get pod "$1"
+}
+
+uids() { kubectl get pods "$@" --output 'jsonpath={.items[*].metadata.uid} {.items[*].metadata.deletionTimestamp}'; }
+
+upgrade_beside_a_broken_pod() {
+  local healthy
+  healthy=$(uids seats-{1,2})
+  sed -i 's/newTag: ".*"/newTag: "missing"/' kustomization.yaml
+  refuses unfinished ./upgrade.sh . 20
+  [[ $(uids seats-{1,2}) == "$healthy" ]] || fail "a healthy pod was stopped"
+  tag=1 manual upgrade
+}
+
+step_sell_through_an_upgrade_while_the_first_pod_is_down() {
+  break_pod seats-0
+  while_selling upgrade_beside_a_broken_pod
+  says '^(\S+:1 ?){3}$' of_pods 'status.containerStatuses[0].image'
+  # This fails unless Kubernetes' own rollout is on again.
+  kubectl rollout status statefulset/seats --timeout 5m
+}
+
+step_upgrade_while_a_pod_goes_down() {
+  # This keeps the new seats-2 away until seats-0 is down.
+  kubectl cordon node
+  tag=2 launch halfway manual upgrade
+  eventually says 'Replacing seats-2' cat halfway.log
+  break_pod seats-0
+  kubectl uncordon node
+  eventually says 'up to date' cat halfway.log
+  grep -oP 'Replacing \K[\w-]+' halfway.log | diff <(printf '%s\n' seats-{2,0,1}) -
+  each_pod_has_all_seats
+}
+
+step_upgrade_without_a_quorum() {
+  break_pod seats-0
+  break_pod seats-1
+  kubectl wait pod/seats-2 --for condition=Ready=false --timeout 5m
+  tag=1 manual upgrade
+  each_pod_has_all_seats
 }
 
 step_sell_through_the_loss_of_a_volume() {
@@ -136,6 +183,15 @@ step_back_up() {
   seats dump --backup object.backup | grep -oE 'buyer-[0-9.]+' | diff <(cut -d ' ' -f 2 sold) -
 }
 
+# Our backups are far smaller than the 64 MiB of /dev/shm, so this step takes that room away.
+step_verify_a_backup_that_does_not_fit_into_shared_memory() {
+  local shared
+  for shared in /run/containerd/*/sandboxes/*/shm; do fallocate --length 64MiB "$shared/filling"; done
+  says '^intact' manual choose verify
+  rm /run/containerd/*/sandboxes/*/shm/filling
+  says '^lost\+found, node$' ls -Am "volumes/$(volume_of seats-0 | cut -d - -f 2)"
+}
+
 step_lose_all_volumes_and_wait() {
   # All stop first. A new pod that has met the old cluster would wait even without the bucket.
   manual stop clear
@@ -152,7 +208,7 @@ step_lose_all_volumes_and_wait() {
 }
 
 step_restore_from_the_bucket() {
-  manual choose stop clear restore start
+  manual choose verify stop clear restore start
   each_pod_has_all_seats
   eventually call shop readyz
   buy
@@ -176,4 +232,29 @@ step_recover_from_one_volume() {
   eventually call shop readyz
   buy
   each_pod_has_all_seats
+}
+
+# The further machines are only records, so the pods are placed but never run.
+step_place_all_pods_on_two_workers() {
+  # Otherwise the controller would taint them for having no kubelet.
+  crash controller
+  launch controller kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false \
+    --flex-volume-plugin-dir "$PWD/flex" --controllers '*,-nodelifecycle'
+  kubectl taint node node node-role.kubernetes.io/control-plane:NoSchedule
+  local name
+  for name in worker-{1,2}; do
+    kubectl create --filename - <<END
+apiVersion: v1
+kind: Node
+metadata: {name: $name, labels: {kubernetes.io/hostname: $name}}
+status: {capacity: {cpu: 4, memory: 8Gi, pods: 110}}
+END
+    kubectl taint node "$name" node.kubernetes.io/not-ready-
+  done
+
+  kubectl create namespace small
+  kubectl apply --namespace small --kustomize base
+  local places=(kubectl get pods --namespace small --output 'jsonpath={.items[*].spec.nodeName}')
+  eventually says '^(worker-[12] ?){3}$' "${places[@]}"
+  for name in worker-{1,2}; do says "$name" "${places[@]}"; done
 }
