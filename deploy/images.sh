@@ -9,7 +9,8 @@
 # Nothing can listen at port 0, and Docker asks neither DNS nor a proxy for this address.
 no_registry=127.0.0.1:0
 
-image_id() { docker image inspect --format '{{.Id}}' "$1"; }
+# Docker prints an empty line for an image that it lacks.
+image_id() { docker image inspect --format '{{.Id}}' "$1" | grep .; }
 
 # Prints the lasting name of an image, which gets one if it has none: `lasting_name REPOSITORY IMAGE`.
 lasting_name() {

@@ -28,7 +28,7 @@ for name in "${@:-three_zones}"; do
       steps+=(hosts install power_cuts missing_image failed_upgrade rollback upgrade lost_host replacement
         backup restore stopped lost_quorum recovery) ;;
     two_hosts) steps+=(pair moved_tag without_a second_host three_and_two without_b) ;;
-    one_host) steps+=(spread gathering strays pinned_power_cuts) ;;
+    one_host) steps+=(spread gathering strays stray_recovery pinned_power_cuts) ;;
     tutorial) steps+=(hosts seats_strays seats_spread seats_power_cuts seats_replacement) ;;
     *) steps+=("$name") ;;
   esac
@@ -234,7 +234,8 @@ step_upgrade() {
   set -m
   upgrade_to a new &
   set +m
-  wait_until "zone a to restart" says "$(lasting_name telegraph-manager telegraph-manager:new)" on a 'image_of manager-a'
+  # The three relays come first.
+  TELEGRAPH_PATIENCE=600 wait_until "zone a to restart" says "$(lasting_name telegraph-manager telegraph-manager:new)" on a 'image_of manager-a'
   kill -KILL -- -$!
   refuses "lacks the stack's certificates" upgrade_to c new
   give_certificates c

@@ -40,21 +40,21 @@ step_gathering() {
   serves_guest a guest2
 }
 
-# All voters land on the host with the outdated volumes. A host with the other image store has joined too.
+# The voters' volumes are on two hosts, and no task shows which count. A host with the other image store joins too.
 step_strays() {
-  local host
-  on a "docker service update --detach --no-resolve-image --constraint-rm '$(pin_of manager)' --replicas 0 ${stack}_manager"
+  local host volume=data/volumes/${stack}_manager-2/_data
+  manual a 'docker service scale --detach telegraph_manager=0'
   wait_until "the voters to end" has_voters_on a 0
-  set_availability pause a
-  at a service scale --detach "${stack}_manager=3"
-  wait_until "the voters to stray" on a 'has_settled manager'
-  set_availability active a
+  at a service update --detach --no-resolve-image --constraint-rm "$(pin_of manager)" "${stack}_manager"
+  put_back "$lab/c/$volume" "$lab/a/$volume"
+  find "$lab/a/$volume" -mindepth 1 -delete
   refuses "has data on several hosts" on a 'deploy/up.sh --no-people'
 
   add_host b a
   for host in b c; do on a save_images | at "$host" load; done
-  manual a 'docker service scale --detach telegraph_manager=0'
-  wait_until "the voters to end" has_voters_on c 0
+}
+
+step_stray_recovery() {
   manual b 'deploy/data.sh recover --accept-loss'
   on a 'is_pinned manager; renew_roster --force'
   has_voters_on a 3
