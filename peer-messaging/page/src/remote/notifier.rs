@@ -203,7 +203,7 @@ impl Sender {
                 ..used.clone()
             }),
             Err(PushError::Gone(why)) => {
-                tracing::warn!(target: LOG, why, "dropped a push subscription that is over or unlisted");
+                tracing::warn!(target: LOG, why, "dropped a push subscription");
                 ending = Some(why.clone());
                 None
             }

@@ -180,7 +180,10 @@ fn revocation(browsers: &Browsers, name: &str, own: Option<&Browser>) -> Markup 
 
 /// Returns a field that may stay empty. The program says when it needs the password.
 fn optional_password(label: &str) -> Markup {
-    html! { label { (label) input name="password" type="password" autocomplete="current-password"; } }
+    html! { label {
+        (label)
+        input name="password" type="password" autocomplete="current-password";
+    } }
 }
 
 fn account_forms() -> Markup {
