@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) struct Replica {
     pub(crate) node: Node,
-    program: Program,
+    pub(crate) program: Program,
     pub(crate) backups: BackupPlan,
     /// The limits of idempotency keys that this node's flags ask for.
     pub(crate) key_flags: Option<KeyFlags>,

@@ -215,7 +215,7 @@ impl Server {
         };
         let describe = || self.replica.describe();
         tokio::select! {
-            _ = timeout(limit, wait_until_expendable(&self.replica.node, &describe, on_wait)) => {}
+            _ = timeout(limit, wait_until_expendable(&self.replica.node, self.replica.program, &describe, on_wait)) => {}
             () = signals.stop() => {}
         }
     }

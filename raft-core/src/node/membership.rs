@@ -10,8 +10,10 @@ use raft_core_types::position::Position;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::config::Config;
+use crate::formation::next_change::former;
 use crate::identity::hold;
 use crate::node::Node;
+use crate::telemetry::event::Event;
 use crate::types::membership::{
     ChangeError, MemberRecord, Members, MembershipChange, QuorumHealth, Unsuitable,
 };
@@ -177,6 +179,46 @@ impl Node {
         self.change(MembershipChange::Replace { old, new }, deadline).await
     }
 
+    /// Returns whether this node may be given a vote without an operator's command.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn accepts_vote(&self) -> bool {
+        self.running.config.assembly.is_some() && !self.running.observer.never_votes
+    }
+
+    /// Gives the vote of an absent member to a standby that has caught up, without the usual waits,
+    /// because another voter is about to stop. Must be called on the leader.
+    #[doc(hidden)]
+    pub async fn pass_vote(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        timeout: Duration,
+    ) -> Result<Position, ChangeError> {
+        let began = Instant::now();
+        let deadline = deadline(timeout);
+        self.kept_up_for(to, Duration::ZERO, deadline).await?;
+        self.check_quorum(Some(from), Some(to)).await?;
+
+        // The check has waited for fresh answers. Only the caller may be cut off from that member.
+        let has_answered = self.silence(from).is_some_and(|silence| silence < began.elapsed());
+        if has_answered || from == self.running.config.node_id {
+            return Err(ChangeError::NotNow);
+        }
+
+        // A member that has a successor has lost its data, and would only share a name with it.
+        let members = self.members();
+        let change = if members.learners.iter().any(|it| former(&members, it) == Some(from)) {
+            MembershipChange::Replace { old: from, new: to }
+        } else {
+            MembershipChange::PassVote { from, to }
+        };
+        let position = self.change(change, deadline).await?;
+        let to = self.member(to).unwrap_or_default();
+        self.running.observer.events.emit(Event::VotePassed { from, to });
+        Ok(position)
+    }
+
     /// Removes a voter or learner forever. The removed node learns of it from the next member it
     /// calls, and stops.
     ///
@@ -271,8 +313,16 @@ impl Node {
 
     /// Waits until the lag of a learner has been small for long enough.
     async fn kept_up(&self, id: NodeId, deadline: Instant) -> Result<(), ChangeError> {
-        let config = &self.running.config;
-        let (limit, stable) = (config.promote_max_lag, config.promote_after);
+        self.kept_up_for(id, self.running.config.promote_after, deadline).await
+    }
+
+    async fn kept_up_for(
+        &self,
+        id: NodeId,
+        stable: Duration,
+        deadline: Instant,
+    ) -> Result<(), ChangeError> {
+        let limit = self.running.config.promote_max_lag;
         let (mut since, mut view) = (Instant::now(), self.running.engine.view());
         loop {
             let (leader, members) = (view.known_leader(), self.members());

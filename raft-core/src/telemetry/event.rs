@@ -283,8 +283,9 @@ pub enum Event {
         /// Promoted member.
         member: Member,
     },
-    /// This node, as leader, has given the vote of a member that was silent for long to a standby.
-    /// If the silent member returns, it is a standby itself.
+    /// This node, as leader, has given the vote of a silent member to a standby, because it was
+    /// silent for long or another voter has to stop. If the silent member returns, it is a standby
+    /// itself.
     VotePassed {
         /// Id of the silent member.
         from: NodeId,

@@ -3,6 +3,7 @@
 use raft_core_ops::admin::departure;
 
 use crate::admin::cluster_status::describe;
+use crate::config::program::PROGRAM;
 use crate::edge::state::Edge;
 
 const LOG: &str = "telegraph_manager::server::departure";
@@ -17,5 +18,5 @@ pub(super) async fn wait_until_expendable(edge: &Edge) {
              manager returns or --stop-wait expires"
         );
     };
-    departure::wait_until_expendable(&edge.api.node, &|| describe(edge), on_wait).await;
+    departure::wait_until_expendable(&edge.api.node, PROGRAM, &|| describe(edge), on_wait).await;
 }

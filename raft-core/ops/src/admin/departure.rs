@@ -3,25 +3,68 @@
 use std::time::Duration;
 
 use raft_core::Node;
-use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member};
+use telegraph_proto::admin::change_request::Change;
+use telegraph_proto::admin::{ChangeRequest, ClusterStatus, ManagerStatus, Member, Replacement};
 use tokio::time::sleep;
 
+use crate::admin::membership::change_anywhere;
 use crate::admin::status::{Describe, describe_all};
+use crate::program::Program;
 
 /// Pause between two looks at the others.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Waits until this node can stop without taking the majority away. Its status must say that it
-/// was asked to stop. `on_wait` is called once, if it has to wait.
-pub async fn wait_until_expendable(node: &Node, describe: Describe<'_>, on_wait: fn()) {
+/// Time for one attempt to pass a vote. A change that has begun goes on after it.
+const PASS_TIMEOUT_MS: u32 = 1000;
+
+/// Waits until this node can stop without taking the majority away, and to that end has the vote of
+/// an absent member passed to a standby. Its status must say that it was asked to stop. `on_wait`
+/// is called once, if it has to wait.
+pub async fn wait_until_expendable(
+    node: &Node,
+    program: Program,
+    describe: Describe<'_>,
+    on_wait: fn(),
+) {
     let own = node.status().node_id;
-    let mut is_reported = false;
-    while !is_expendable(&describe_all(node, describe).await, own) {
-        if !std::mem::replace(&mut is_reported, true) {
+    for attempt in 0.. {
+        // Until a vote has been passed for good, the old voters need their majority too.
+        let is_passing = attempt > 0 && node.members().changing && node.reaches_leader();
+        let cluster = describe_all(node, describe).await;
+        if is_expendable(&cluster, own) && !is_passing {
+            return;
+        }
+        if attempt == 0 {
             on_wait();
+        }
+
+        if !is_passing && let Some(votes) = vote_to_pass(&cluster, attempt) {
+            let change = Some(Change::PassVote(votes));
+            let request =
+                ChangeRequest { timeout_ms: PASS_TIMEOUT_MS, change, ..Default::default() };
+            // The next look shows the outcome. A leader before 0.1.3 refuses.
+            let _ = Box::pin(change_anywhere(node, program, request)).await;
         }
         sleep(PAUSE).await;
     }
+}
+
+/// Chooses an absent voter and a standby. Standbys take turns, because the leader may refuse one.
+fn vote_to_pass(cluster: &ClusterStatus, attempt: usize) -> Option<Replacement> {
+    let absent = cluster.members.iter().find(|it| it.is_voter && it.status.is_none())?;
+    let standby = standbys(cluster).cycle().nth(attempt)?;
+    Some(Replacement { old: absent.node_id.to_string(), new: standby.node_id.to_string() })
+}
+
+/// Returns the members that could take a vote now.
+fn standbys(cluster: &ClusterStatus) -> impl Iterator<Item = &Member> + Clone {
+    cluster.members.iter().filter(|member| {
+        !member.is_voter && member.status.as_ref().is_some_and(|it| it.accepts_vote && is_ready(it))
+    })
+}
+
+fn is_ready(status: &ManagerStatus) -> bool {
+    !status.stop_requested && status.checks.iter().all(|it| it.is_met)
 }
 
 /// Returns `true` if the node `own`, which was asked to stop, can do so without taking the
@@ -41,7 +84,8 @@ fn is_expendable(cluster: &ClusterStatus, own: u64) -> bool {
     // for each other.
     let staying = running.iter().filter(|(id, status)| !status.stop_requested || *id > own).count();
     let is_lost = running.len() + 1 < majority;
-    let all_stop = running.iter().all(|(_, status)| status.stop_requested);
+    let all_stop = running.iter().all(|(_, status)| status.stop_requested)
+        && standbys(cluster).next().is_none();
     let none_is_away = staying + 1 == voters.len();
     staying >= majority || is_lost || all_stop || none_is_away
 }
@@ -50,7 +94,6 @@ fn is_expendable(cluster: &ClusterStatus, own: u64) -> bool {
 /// voters that are ready count, because one that still catches up confirms no write.
 pub fn obstacle_to_restart(cluster: &ClusterStatus, names: &[String]) -> Option<String> {
     let voters = Vec::from_iter(cluster.members.iter().filter(|member| member.is_voter));
-    let is_ready = |it: &ManagerStatus| !it.stop_requested && it.checks.iter().all(|it| it.is_met);
     let ready = Vec::from_iter(voters.iter().filter(|it| it.status.as_ref().is_some_and(is_ready)));
     // An unknown name may be a voter's that is mistyped.
     let is_needed = |name: &String| {
@@ -142,6 +185,29 @@ mod tests {
             let cluster = ClusterStatus { members, ..ClusterStatus::default() };
             let names = Vec::from_iter(names.chars().map(String::from));
             assert_eq!(obstacle_to_restart(&cluster, &names).is_none(), is_allowed, "{states}");
+        }
+    }
+
+    #[test]
+    fn a_vote_goes_only_from_an_absent_voter_to_a_ready_standby_that_accepts_it() {
+        // A voter runs or is away. A standby is ready, catches up, never votes, or is leaving.
+        for (states, passed) in
+            [("rrasn", Some("2 3")), ("rarcnls", Some("1 6")), ("rracnl", None), ("rrrs", None)]
+        {
+            let member = |(place, state): (usize, char)| {
+                let status = ManagerStatus {
+                    checks: vec![Check { is_met: state != 'c', ..Check::default() }],
+                    accepts_vote: state != 'n',
+                    stop_requested: state == 'l',
+                    ..ManagerStatus::default()
+                };
+                let status = (state != 'a').then_some(status);
+                Member { node_id: place as u64, is_voter: place < 3, status, ..Member::default() }
+            };
+            let members = states.char_indices().map(member).collect();
+            let cluster = ClusterStatus { members, ..ClusterStatus::default() };
+            let chosen = vote_to_pass(&cluster, 1).map(|it| format!("{} {}", it.old, it.new));
+            assert_eq!(chosen.as_deref(), passed, "{states}");
         }
     }
 

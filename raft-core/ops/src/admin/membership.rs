@@ -72,6 +72,7 @@ pub fn describe(change: &Change) -> (&'static str, String) {
         }
         Change::Promote(given) => ("member promote", given.clone()),
         Change::Replace(Replacement { old, new }) => ("member replace", format!("{old} {new}")),
+        Change::PassVote(Replacement { old, new }) => ("pass vote", format!("{old} {new}")),
         Change::Remove(given) => ("member remove", given.clone()),
         Change::Transfer(given) => ("transfer", given.clone()),
     }
@@ -239,6 +240,11 @@ impl Planned {
                 let joining = leaving.map(|_| member.node_id);
                 Planned { replaced: Some(old.node_id), leaving, joining, ..plain(member) }
             }
+            Change::PassVote(Replacement { old, new }) => {
+                let member = find(new)?;
+                let leaving = Some(find(old)?.node_id);
+                Planned { leaving, joining: Some(member.node_id), ..plain(member) }
+            }
             Change::Remove(given) if let Some(node_id) = removed(given) => {
                 Planned { is_done: true, ..plain(Member { node_id, ..Member::default() }) }
             }
@@ -279,6 +285,9 @@ async fn make(
         }
         Change::Promote(_) => node.promote(id, timeout).await,
         Change::Replace(_) => node.replace(planned.replaced.unwrap_or_default(), id, timeout).await,
+        Change::PassVote(_) => {
+            node.pass_vote(planned.leaving.unwrap_or_default(), id, timeout).await
+        }
         Change::Remove(_) => node.remove(id, timeout).await,
         Change::Transfer(_) => return transfer(node, program, id).await.map(Some),
     };

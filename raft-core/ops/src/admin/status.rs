@@ -97,6 +97,7 @@ pub fn describe(node: &Node, checks: [Check; 4], stop_requested: bool) -> Manage
         certificate_until_unix_s: until.map_or(0, |until| until.as_secs()),
         checks: checks.into(),
         stop_requested,
+        accepts_vote: node.accepts_vote(),
         ..ManagerStatus::default()
     }
 }

@@ -119,7 +119,7 @@ fn gives_vote(change: &Change) -> bool {
 fn outcome(change: &Change) -> String {
     match change {
         Change::Add(_) => "is admitted, without a vote".into(),
-        Change::Promote(_) => "has a vote".into(),
+        Change::Promote(_) | Change::PassVote(_) => "has a vote".into(),
         Change::Replace(it) => format!("has taken the place of {}, which is removed", it.old),
         Change::Remove(_) => "is removed, and can return only without its data".into(),
         Change::Transfer(_) => "leads".into(),
