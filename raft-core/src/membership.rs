@@ -19,5 +19,6 @@ pub use raft_core_types::member::{ClusterId, Member, NodeId, cluster_id};
 
 pub use crate::types::assembly::Assembly;
 pub use crate::types::membership::{MemberRecord, Members, QuorumHealth, UniqueField};
+pub use crate::types::readiness::Readiness;
 pub use crate::types::status::Role;
 pub use crate::types::waiting::{BlockReason, JoinRejection, WaitReason};

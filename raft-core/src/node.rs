@@ -5,8 +5,8 @@
 //! - `schema.rs`: checks the types of a typed service against the stored data.
 //! - `bootstrap.rs`, `formation.rs`: the first start of a cluster.
 //! - `proposals.rs`, `reads.rs`, `session.rs`, `membership.rs`, `operations.rs`, `backup.rs`,
-//!   `health.rs`, `key_limits.rs`, `leadership.rs`, `log_time.rs`, `stop.rs`, `strict_mode.rs`:
-//!   methods of [`Node`] by topic.
+//!   `health.rs`, `key_limits.rs`, `leadership.rs`, `log_time.rs`, `stop.rs`, `strict_mode.rs`,
+//!   `readiness.rs`: methods of [`Node`] by topic.
 //! - `monitor.rs`: tasks that run as long as the node: membership, addresses, disk, certificate.
 //! - `leading.rs`: the application's tasks and timers on the leader.
 //! - `shutdown.rs`: shutdown, halt, and the end after a fatal error.
@@ -35,6 +35,7 @@ mod parts;
 pub(crate) mod program;
 mod promises;
 mod proposals;
+mod readiness;
 mod reads;
 mod running;
 mod schema;

@@ -6,7 +6,7 @@
 //! - `membership.rs`, `name.rs`: members, and changes to them.
 //! - `waiting.rs`: why a node does not belong to a cluster yet.
 //! - `rejection.rs`: why one node refuses another.
-//! - `status.rs`: a node as it sees itself.
+//! - `status.rs`, `readiness.rs`: a node as it sees itself.
 //! - `applied_command.rs`, `read_level.rs`: what callers receive, and ask for.
 //! - `assembly.rs`: settings of a node that finds its cluster by itself.
 //! - `checked_types.rs`: the types of a typed service, here and on the other members.
@@ -25,6 +25,7 @@ pub(crate) mod membership;
 pub(crate) mod name;
 pub(crate) mod query_error;
 pub(crate) mod read_level;
+pub(crate) mod readiness;
 pub(crate) mod rejection;
 pub(crate) mod start_options;
 pub(crate) mod status;

@@ -4,8 +4,6 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use raft_core::Node;
-use raft_core::error::ReadError;
-use raft_core::membership::Role;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_proto::admin::{
     Caller, Check, ClusterStatus, DescribeManagerRequest, ManagerStatus, Member, Quorum,
@@ -18,10 +16,6 @@ use crate::clock::unix_ms;
 /// Shortest time to wait for another node, which may be busy or farther than configured.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Maximum number of committed entries that a ready node has not applied yet: enough for a
-/// burst.
-const MAX_BEHIND: u64 = 1000;
-
 /// Returns the whole status of this node.
 pub type Describe<'a> = &'a (dyn Fn() -> ManagerStatus + Sync);
 
@@ -32,50 +26,18 @@ pub fn checks(
     is_stopping: bool,
     advise: fn(&str) -> Option<&'static str>,
 ) -> [Check; 4] {
-    let status = node.status();
-    let running = status.role != Role::Stopped && !is_stopping;
-    let reaches_leader = node.reaches_leader();
-    let leader = match status.leader {
-        Some(leader) if reaches_leader => format!("node {leader} in term {}", status.term),
-        Some(leader) => format!("node {leader} in term {} does not serve", status.term),
-        None => "none known".into(),
-    };
-    // A new node replays older memberships before the one that lists it.
-    let is_listed = node.members().get(status.node_id).is_some();
-    let predecessor = node.predecessor();
-    let member = match node.refusals().into_iter().next() {
-        Some((by, why)) => {
-            let advice = advise(&why).map(|advice| format!(". {advice}"));
-            format!("refused by node {by}: {why}{}", advice.unwrap_or_default())
-        }
-        None if let Some(waiting) = node.waiting_for() => waiting,
-        None if let Some(old) = predecessor => {
-            format!("this node replaces node {old}, which has its name and still has the vote")
-        }
-        None if !is_listed => "the membership that this node knows does not list it".into(),
-        None => format!("of {} voters", status.voters.len()),
-    };
-    // Large while the node is still catching up, for example from a snapshot.
-    let behind = status.committed.index.saturating_sub(status.applied.index);
-    let is_fenced = node.is_fenced();
-    [
-        Check {
-            name: "running".into(),
-            is_met: running,
-            detail: format!("node {}", status.node_id),
-        },
-        Check { name: "member".into(), is_met: is_listed && predecessor.is_none(), detail: member },
-        Check { name: "leader".into(), is_met: reaches_leader, detail: leader },
-        Check {
-            name: "applied".into(),
-            is_met: status.applied.index > 0 && behind <= MAX_BEHIND && !is_fenced,
-            detail: match status.applied.index {
-                _ if is_fenced => format!("{}. --no-fence overrides the fence", ReadError::Fenced),
-                0 => "nothing yet".into(),
-                _ => format!("up to {}, {behind} behind", status.applied),
-            },
-        },
-    ]
+    let check = |name: &str, is_met, detail| Check { name: name.into(), is_met, detail };
+    let [mut running, mut member, leader, mut applied] = node.readiness().map_conditions(check);
+
+    // Only the program knows of its stop and its flags.
+    running.is_met &= !is_stopping;
+    if let Some(advice) = node.refusals().into_iter().next().and_then(|(_, why)| advise(&why)) {
+        member.detail = format!("{}. {advice}", member.detail);
+    }
+    if node.is_fenced() {
+        applied.detail += ". --no-fence overrides the fence";
+    }
+    [running, member, leader, applied]
 }
 
 /// Returns the part of the status that every service has.

@@ -1,0 +1,77 @@
+//! Decides whether a node should get callers.
+
+use crate::error::ReadError;
+use crate::node::Node;
+use crate::types::readiness::{Condition, Readiness};
+use crate::types::status::{Role, Status};
+
+/// Maximum number of committed entries that a ready node has not applied yet: enough for a burst.
+const MAX_BEHIND: u64 = 1000;
+
+impl Node {
+    /// Returns whether callers should use this node, with the reasons if not. It asks no other
+    /// member, so a probe may call it often.
+    ///
+    /// A successful read is no substitute: a node with a new disk answers reads before it has the
+    /// vote of its [predecessor](Node::predecessor), and stopping another one then loses the quorum.
+    #[doc(alias("readyz", "health"))]
+    #[must_use]
+    pub fn readiness(&self) -> Readiness {
+        let status = self.status();
+        let running = Condition {
+            name: "running",
+            is_met: status.role != Role::Stopped,
+            detail: format!("node {}", status.node_id),
+        };
+        Readiness {
+            conditions: [
+                running,
+                member(self, &status),
+                leader(self, &status),
+                applied(self, &status),
+            ],
+            awaited_voters: self.awaited_voters(),
+        }
+    }
+}
+
+fn member(node: &Node, status: &Status) -> Condition {
+    // A new node replays older memberships before the one that lists it.
+    let is_listed = node.members().get(status.node_id).is_some();
+    let predecessor = node.predecessor();
+
+    let detail = match node.refusals().into_iter().next() {
+        Some((by, why)) => format!("refused by node {by}: {why}"),
+        None if let Some(waiting) = node.waiting_for() => waiting,
+        None if let Some(old) = predecessor => {
+            format!("this node replaces node {old}, which has its name and still has the vote")
+        }
+        None if !is_listed => "the membership that this node knows does not list it".into(),
+        None => format!("of {} voters", status.voters.len()),
+    };
+    Condition { name: "member", is_met: is_listed && predecessor.is_none(), detail }
+}
+
+fn leader(node: &Node, status: &Status) -> Condition {
+    let is_met = node.reaches_leader();
+    let detail = match status.leader {
+        Some(leader) if is_met => format!("node {leader} in term {}", status.term),
+        Some(leader) => format!("node {leader} in term {} does not serve", status.term),
+        None => "none known".into(),
+    };
+    Condition { name: "leader", is_met, detail }
+}
+
+fn applied(node: &Node, status: &Status) -> Condition {
+    // This is large while the node is still catching up, for example from a snapshot.
+    let behind = status.committed.index.saturating_sub(status.applied.index);
+    let is_fenced = node.is_fenced();
+
+    let detail = match status.applied.index {
+        _ if is_fenced => ReadError::Fenced.to_string(),
+        0 => "nothing yet".into(),
+        _ => format!("up to {}, {behind} behind", status.applied),
+    };
+    let is_met = status.applied.index > 0 && behind <= MAX_BEHIND && !is_fenced;
+    Condition { name: "applied", is_met, detail }
+}
