@@ -4,6 +4,7 @@ pub use raft_core_rpc::packer::Packer;
 pub use raft_core_types::id::{InvalidId, SessionId};
 pub use raft_core_types::key::IdempotencyKey;
 pub use raft_core_types::request::{KeyedAnswer, KeyedRequest};
+pub use raft_core_types::typed_reply::TypedReply;
 pub use raft_core_types::{codec, schema};
 
 pub use crate::node::key_limits::KeyLimits;

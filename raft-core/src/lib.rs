@@ -5,8 +5,8 @@
 //! off or lost at any time without the loss of an acknowledged change.
 //!
 //! **For a complete service, start with the crate `raft-core-host`** and its tutorial. It adds an
-//! HTTP API, TLS, metrics, backups and an operator's commands to your state machine. Use this crate
-//! directly to embed a node in a program of your own.
+//! HTTP API, TLS, metrics, backups and an operator's commands to your state machine. A service that keeps
+//! its own `main`, store and data gets all but the HTTP API from that crate's module `embedded`.
 //!
 //! # A first node
 //!
@@ -86,14 +86,30 @@
 //! commands and reads. [Forming a cluster](guide::cluster) shows how to do that with TLS, from a
 //! list of members or by discovery through DNS.
 //!
+//! # One way for each need
+//!
+//! | to | use |
+//! |---|---|
+//! | run a new service | `Host` of `raft-core-host` |
+//! | run a node in a program of your own | `embedded::Operator` of `raft-core-host` |
+//! | try a node, or run one outside Unix | [`Node::builder`], as above |
+//! | bring existing data along | [`import`] |
+//! | write, so that the caller can retry | [`propose_request`](command::Handle::propose_request) |
+//! | write what does no harm twice | [`propose`](TypedNode::propose) |
+//! | read a state in memory or on tables | [`read`](TypedNode::read) |
+//! | read a store of your own | [`Node::wait_for_read`], and then the store |
+//! | answer a readiness probe | [`Node::readiness`] |
+//!
+//! The other methods serve special needs, such as batches and reads without a quorum.
+//!
 //! # What to know before you rely on it
 //!
 //! - **An error does not mean "not applied".** The command may have been applied although the call
 //!   failed, because its reply was lost or came too late. [`CommandError::may_have_happened`] and
 //!   [`ProposeError::may_have_happened`] return false if it certainly was not. Only then is it safe
-//!   to propose a command again that must not be applied twice. A [`TypedSession`]
-//!   ([`TypedNode::open_session`]) and [`TypedNode::propose_once`] retry on their own: the
-//!   command is applied once, and the caller receives its first reply.
+//!   to propose a command again that must not be applied twice.
+//!   [`propose_request`](command::Handle::propose_request) takes a key and retries on its own: the
+//!   command is applied once, a retry gets its first reply, and another request is refused.
 //! - **A panic in `apply` stops every node**, because all nodes apply the same commands. So does an
 //!   error from an on-disk state machine. Reject an invalid command in its reply instead. After a
 //!   panic the data is intact: follow [the runbook](guide::operations#a-panic-in-apply).
@@ -116,7 +132,7 @@
 //!
 //! A state in memory gives you a [`TypedNode`]. [`TypedNode::node`] returns the underlying
 //! [`Node`], which manages membership, leadership and snapshots. With an [`OnDiskStateMachine`],
-//! you use the [`Node`] directly. [`Config`] lists all settings, with the reason for each default.
+//! you use the [`Node`] directly. [`Config`] and [`NodeBuilder`] have the settings.
 //!
 //! # Limits
 //!
@@ -124,8 +140,8 @@
 //!   starts a new cluster from one surviving member, and needs no backup. Writes that this member
 //!   lacks are lost.
 //! - Retries are deduplicated only within a session or with an idempotency key, and only
-//!   [until it expires](guide::guarantees#writes). By default, both share 131,072 slots.
-//!   [`Node::set_key_limits`] gives keys a table and a lifetime of their own.
+//!   [until it expires](guide::guarantees#writes). By default, a cluster takes 436 new keys a
+//!   second. [`Node::set_key_limits`] changes their number and lifetime.
 //! - An unreachable member is never removed automatically, because it may return. With an
 //!   [`Assembly`], the cluster does add voters up to the expected number, replace a wiped node, and
 //!   promote a standby in place of a voter that has been down for long.
@@ -137,8 +153,8 @@
 //! - The [`guide`] covers [guarantees](guide::guarantees), [operation](guide::operations),
 //!   [recipes](guide::recipes) and [the source code](guide::internals).
 //! - The crate `raft-core-client` sends commands and queries from programs outside the cluster.
-//! - [`Node::backup`] backs up a running node. [`offline`] and the program `raft-core` (feature
-//!   `tools`) inspect, back up and restore the files of a stopped one.
+//! - [`Node::begin_fresh_backup`] backs up a running node. [`offline`] and the program `raft-core`
+//!   (feature `tools`) inspect, back up and restore the files of a stopped one.
 //! - `examples/counter.rs` runs three members in one process. `examples/kv_service.rs` is a service
 //!   with its own HTTP API and its state on disk.
 //!
@@ -146,7 +162,6 @@
 //! [`CommandError::may_have_happened`]: error::CommandError::may_have_happened
 //! [`OnDiskStateMachine`]: state_machine::OnDiskStateMachine
 //! [`ProposeError::may_have_happened`]: error::ProposeError::may_have_happened
-//! [`TypedSession`]: command::TypedSession
 
 mod builder;
 pub mod command;
@@ -191,6 +206,15 @@ pub use typed::TypedNode;
 pub use typed::state_machine::{Context, StateMachine};
 pub use types::read_level::ReadLevel;
 pub use types::status::Status;
+
+/// Brings existing data into a new cluster, as a backup for the ordinary
+/// [restore](offline::restore). For tables, use `Store::import` of `raft-core-redb`.
+///
+/// The restored node may start on the store that was imported, and refuses if that has changed
+/// since. All other nodes start with empty stores.
+pub mod import {
+    pub use crate::typed::import::{state, store};
+}
 
 /// Tasks on the leader ([`Node::while_leading`]), and timers ([`StateMachine::next_wake_up`]).
 pub mod leader {

@@ -395,3 +395,9 @@ fn ids_and_addresses(members: &[Member]) -> Vec<(NodeId, &str)> {
     ids_and_addresses.sort_unstable();
     ids_and_addresses
 }
+
+impl AsRef<Node> for Node {
+    fn as_ref(&self) -> &Node {
+        self
+    }
+}

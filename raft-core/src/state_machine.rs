@@ -52,8 +52,12 @@ pub type LoadedSnapshot = Box<dyn FnOnce(&Records) -> Result<(), MachineError> +
 /// node permanently, because a replica that failed to apply an entry must not continue with the
 /// next one. If the application merely rejects a command, that is a reply, not an error.
 ///
-/// `examples/kv_service/store.rs` is an implementation. Test yours with the `MachineSuite` of the
-/// module `testing`.
+/// That thread belongs to no tokio runtime, so `Handle::current()` and `tokio::spawn` panic there.
+/// To reach async code, keep a runtime's `Handle` in the machine, and call its `block_on`. That
+/// code must not wait for this node.
+///
+/// The guide "Replicate an existing service" of `raft-core-host` implements the trait for SQLite.
+/// Test yours with the `MachineSuite` of the module `testing`.
 ///
 /// An implementation guarantees the following:
 /// - After a crash at any time, [`records`](OnDiskStateMachine::records) shows exactly which
@@ -116,14 +120,17 @@ pub trait OnDiskStateMachine: Send + 'static {
 
     /// Returns whether the store has any of the application's data. It is asked at a first start,
     /// if no command has reached the store. The node then refuses to start, because other members
-    /// and backups would lack that data. The default is false, which checks nothing.
+    /// and backups would lack that data: [import](crate::import) it instead. The default is false,
+    /// which checks nothing.
     fn holds_data(&self) -> Result<bool, MachineError> {
         Ok(false)
     }
 
     /// Declares the types of a machine that encodes with [`codec`](crate::command::codec). The node
     /// then checks them against its data and the other members. Such a machine must read commands
-    /// with [`Entry::decode`]. Called once, before the start. By default, nothing is checked.
+    /// with [`Entry::decode`], and typed callers expect each reply within a
+    /// [`TypedReply`](crate::command::TypedReply). [`Entry::apply_typed`] does both. Called once,
+    /// before the start. By default, nothing is checked.
     fn types(&self) -> Option<Types> {
         None
     }

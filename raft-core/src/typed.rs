@@ -6,12 +6,15 @@
 //!   state, and `image.rs` writes and checks its snapshots.
 //! - `protocol.rs`, `handle.rs`, `session.rs`, `lead_handle.rs`, `subscription.rs`: the calls that
 //!   also serve tables on disk. `proposals.rs` and `lead.rs` offer them for a state in memory.
+//! - `import.rs`: turns such a state, or a store, into a backup.
 //!
-//! May use `consensus`, `error`, `node`, `reads`, `runtime`, `state_machine`, `telemetry`, `types`.
+//! May use `consensus`, `error`, `node`, `reads`, `runtime`, `state_machine`, `storage`,
+//! `telemetry`, `types`.
 
 pub(crate) mod adapter;
 pub(crate) mod handle;
 mod image;
+pub(crate) mod import;
 pub(crate) mod lead;
 pub(crate) mod lead_handle;
 mod proposals;
@@ -206,6 +209,12 @@ impl<M> Deref for TypedNode<M> {
 
     fn deref(&self) -> &Handle<M> {
         &self.handle
+    }
+}
+
+impl<M> AsRef<Node> for TypedNode<M> {
+    fn as_ref(&self) -> &Node {
+        &self.handle.node
     }
 }
 

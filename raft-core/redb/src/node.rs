@@ -187,3 +187,9 @@ macro_rules! wrapper {
 
 wrapper!(RedbNode, handle: Handle);
 wrapper!(RedbLead, lead: LeadHandle);
+
+impl<M> AsRef<Node> for RedbNode<M> {
+    fn as_ref(&self) -> &Node {
+        self.handle.as_ref()
+    }
+}

@@ -1,5 +1,7 @@
 //! Presents a state machine of tables to the engine.
 
+mod import;
+
 use std::any::type_name;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -369,6 +371,10 @@ impl<M: RedbMachine> Protocol for Store<M> {
 
     fn write_command(version: u32, command: &M::Command) -> Result<Option<Vec<u8>>, Unencodable> {
         M::encode_command(version, command)
+    }
+
+    fn stored_types() -> Option<Types> {
+        Some(types_of::<M>())
     }
 }
 

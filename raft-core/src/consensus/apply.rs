@@ -6,6 +6,7 @@ pub(crate) mod batch;
 pub(crate) mod engine_records;
 pub(crate) mod follow;
 pub(crate) mod history;
+pub(crate) mod imported;
 pub(crate) mod kept_store;
 pub(crate) mod machine;
 pub(crate) mod preload;

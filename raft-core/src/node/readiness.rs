@@ -31,8 +31,15 @@ impl Node {
                 applied(self, &status),
             ],
             awaited_voters: self.awaited_voters(),
+            awaits_vote: awaits_vote(self, &status),
         }
     }
+}
+
+fn awaits_vote(node: &Node, status: &Status) -> bool {
+    let expected = node.running.config.assembly.as_ref().map_or(0, |it| it.bootstrap_expect);
+    let is_voter = status.voters.iter().any(|it| it.id == status.node_id);
+    status.voters.len() == 2 && expected > 2 && !is_voter && node.accepts_vote()
 }
 
 fn member(node: &Node, status: &Status) -> Condition {

@@ -27,6 +27,7 @@ mod backup_steps;
 pub mod contents;
 pub mod error;
 pub mod identity;
+pub(crate) mod image_backup;
 mod locked_dir;
 pub mod log;
 pub mod pending;

@@ -36,6 +36,10 @@ pub struct Handle<P> {
 
 impl<P: Protocol> Handle<P> {
     /// Wraps a node, which must run the state machine of `P`.
+    ///
+    /// **A store of your own must reply with a [`TypedReply`](crate::command::TypedReply)**, as
+    /// [`Entry::apply_typed`](crate::state_machine::Entry::apply_typed) does. A reply that is only
+    /// encoded with `codec` can be read as another one.
     #[must_use]
     pub fn new(node: Node) -> Handle<P> {
         Handle { node, protocol: PhantomData }
@@ -208,6 +212,12 @@ where
             let session = session.clone();
             async move { session.propose(&pack, left).await }
         }))
+    }
+}
+
+impl<P> AsRef<Node> for Handle<P> {
+    fn as_ref(&self) -> &Node {
+        &self.node
     }
 }
 

@@ -1,16 +1,19 @@
 //! The commands and replies of a typed service, wherever it keeps its state.
 
+use std::error::Error;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
 use raft_core_types::codec::{self, Undecodable, Unencodable, Variants};
 use raft_core_types::command::Command;
 use raft_core_types::error::CommandError;
-use raft_core_types::schema::{Checksum, StoredForm};
+use raft_core_types::schema::{Checksum, StoredForm, Types};
 use raft_core_types::typed_reply::TypedReply;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::state_machine::{Entry, MachineError};
+use crate::typed::adapter::types_of;
 use crate::typed::state_machine::StateMachine;
 use crate::types::blocked_timers::{Blockage, BlockedTimers};
 use crate::types::checked_types::CheckedTypes;
@@ -19,6 +22,10 @@ use crate::types::typed_support::TypedSupport;
 
 /// The commands and replies of a service. Every [`StateMachine`] implements it, and so does the
 /// `Store` of `raft-core-redb`. Use it as a bound, for code that works with both.
+///
+/// A store of your own can implement it too, to be called through a
+/// [`Handle`](crate::command::Handle). It must then apply each entry with
+/// [`Entry::apply_typed`].
 pub trait Protocol: 'static {
     /// Command that clients propose.
     type Command: Serialize + DeserializeOwned + Send + Sync + 'static;
@@ -26,11 +33,15 @@ pub trait Protocol: 'static {
     /// Reply that the proposer of a command receives.
     type Reply: Serialize + DeserializeOwned + Send + Sync + 'static;
 
-    /// Returns the lowest version that a member must read to understand a command.
-    fn command_version(command: &Self::Command) -> u32;
+    /// Returns the lowest version that a member must read to understand a command; by default 1.
+    fn command_version(_command: &Self::Command) -> u32 {
+        1
+    }
 
-    /// Decodes a command of a version.
-    fn read_command(version: u32, bytes: &[u8]) -> Result<Self::Command, Undecodable>;
+    /// Decodes a command of a version. By default, all versions have the present type.
+    fn read_command(_version: u32, bytes: &[u8]) -> Result<Self::Command, Undecodable> {
+        codec::decode(bytes)
+    }
 
     /// Encodes a command with the type of an earlier version. `None` stands for the present type.
     fn write_command(
@@ -38,6 +49,13 @@ pub trait Protocol: 'static {
         _command: &Self::Command,
     ) -> Result<Option<Vec<u8>>, Unencodable> {
         Ok(None)
+    }
+
+    /// Returns the types of the stored data, if they are known without an instance.
+    #[doc(hidden)]
+    #[must_use]
+    fn stored_types() -> Option<Types> {
+        None
     }
 }
 
@@ -55,6 +73,31 @@ impl<M: StateMachine> Protocol for M {
 
     fn write_command(version: u32, command: &M::Command) -> Result<Option<Vec<u8>>, Unencodable> {
         M::encode_command(version, command)
+    }
+
+    fn stored_types() -> Option<Types> {
+        M::CHECKS_TYPES.then(types_of::<M>)
+    }
+}
+
+impl Entry {
+    /// Decodes the command of `P`, runs `apply`, and encodes its reply as a
+    /// [`Handle`](crate::command::Handle) and a typed client read it. A command that cannot be
+    /// decoded is refused without a call of `apply`.
+    ///
+    /// # Errors
+    /// If `apply` fails, or as [`Entry::decode`]. Return the error, which stops the node.
+    pub fn apply_typed<P: Protocol, E: Into<Box<dyn Error + Send + Sync>>>(
+        &self,
+        apply: impl FnOnce(P::Command) -> Result<P::Reply, E>,
+    ) -> Result<Bytes, MachineError> {
+        self.applying(|| {
+            let reply = match self.decode(P::read_command)? {
+                Ok(command) => TypedReply::Reply(apply(command).map_err(MachineError::new)?),
+                Err(_) => TypedReply::Undecodable,
+            };
+            Ok(reply.encode())
+        })
     }
 }
 

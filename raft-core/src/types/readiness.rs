@@ -8,6 +8,8 @@ use std::fmt;
 pub struct Readiness {
     pub(crate) conditions: [Condition; 4],
     pub(crate) awaited_voters: Option<usize>,
+    /// Whether it is about to become the third voter, without which none can be spared.
+    pub(crate) awaits_vote: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -24,12 +26,13 @@ impl Readiness {
     /// its cluster is not held after a restore. Answer `/readyz` by this.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        self.has_started() && self.awaited_voters.is_none()
+        self.has_started() && self.awaited_voters.is_none() && !self.awaits_vote
     }
 
     /// Works like [`is_ready`](Readiness::is_ready), but ignores the
     /// [hold](crate::Node::awaited_voters) after a restore, which ends only when further nodes are
-    /// started. Tell a supervisor such as systemd by this that the start is complete.
+    /// started, and the third node's wait for its vote. Tell a supervisor such as systemd by this
+    /// that the start is complete.
     #[must_use]
     pub fn has_started(&self) -> bool {
         self.conditions.iter().all(|it| it.is_met)
@@ -42,6 +45,9 @@ impl Readiness {
         let mut reasons = Vec::from_iter(unmet.map(|it| format!("{}: {}", it.name, it.detail)));
         if let Some(needed) = self.awaited_voters {
             reasons.push(format!("restore: the cluster takes no writes until {needed} nodes vote"));
+        }
+        if self.awaits_vote {
+            reasons.push("vote: neither of the two voters may stop until this node votes".into());
         }
         reasons
     }

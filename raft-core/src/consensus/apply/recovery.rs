@@ -24,6 +24,7 @@ use raft_core_types::position::Position;
 use crate::consensus::apply::batch::NewerVersion;
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
 use crate::consensus::apply::follow::change;
+use crate::consensus::apply::imported::is_source;
 use crate::consensus::apply::kept_store::{Directory, KeptStore, UNRELATED, UNREPLICATED};
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::snapshot_build::blocking;
@@ -179,12 +180,32 @@ pub(crate) async fn recover(
         return Err(StartError::Damaged(why.into()));
     }
     NewerVersion::check_state(&snapshot, readable).map_err(too_new)?;
-    machine.run(|machine| machine.reset()).await.map_err(stopped)??;
+    // An earlier start may have had another store. A member that has joined later has no source.
+    let may_be_source = data.is_some_and(|data| {
+        let restored_as =
+            snapshot.membership.membership().get_node(&data.registry.identity().node_id);
+        data.is_unstarted || (records.is_empty() && restored_as.is_some())
+    });
+    clear(machine, newest.cloned(), may_be_source).await?;
     let engine_state = match newest {
         Some(file) => restore(machine, file, snapshot).await.map_err(stopped)??,
         None => EngineState::default(),
     };
     Ok(Recovered { engine_state, rebuilt: !is_volatile, is_paced, kept: None })
+}
+
+/// Empties the machine for a rebuild. The source of an import is left to `restore`, so that it
+/// keeps its data if it cannot read its own image.
+async fn clear(
+    machine: &Machine,
+    snapshot: Option<SnapshotFile>,
+    may_be_source: bool,
+) -> Result<(), StartError> {
+    let clearing = machine.run(move |machine| match snapshot {
+        Some(snapshot) if may_be_source && is_source(machine, &snapshot)? => Ok(()),
+        _ => Ok(machine.reset()?),
+    });
+    clearing.await.map_err(stopped)?
 }
 
 /// Returns the last entry that a state with these records contains.

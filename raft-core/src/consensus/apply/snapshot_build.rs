@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use openraft::RaftSnapshotBuilder;
 use raft_core_types::position::Position;
 use telegraph_proto::raft as proto;
@@ -87,29 +88,18 @@ impl SnapshotBuild {
         };
         // Decoding many sessions takes time, and entries are waiting for the machine's thread.
         let engine_state = blocking(move || Ok(EngineState::read(&records))).await?;
-        let EngineState { records: engine_records, sessions, .. } = match engine_state {
+        let engine_state = match engine_state {
             Ok(engine_state) => engine_state,
             Err(error) => return Ok(Err(MachineError::new(error))),
         };
 
-        let at = engine_records.applied.map(position).unwrap_or_default();
-        let meta = proto::SnapshotMeta {
-            id: self.snapshots.new_id(at)?,
-            last_applied: engine_records.applied.map(wire_log_id),
-            membership: Some(wire_stored(&engine_records.membership, &engine_records.removed)),
-            version: SNAPSHOT_VERSION,
-            time_unix_ms: engine_records.time_unix_ms,
-            session_bytes: sessions.encoded_len(),
-            command_version: engine_records.version,
-            history_sum: engine_records.history,
-            term_gaps: engine_records.term_gaps.to_wire(),
-            schema: self.snapshots.schema.clone(),
-            ..proto::SnapshotMeta::default()
-        };
+        let at = engine_state.records.applied.map(position).unwrap_or_default();
+        let meta =
+            describe(&engine_state, self.snapshots.new_id(at)?, self.snapshots.schema.clone());
         let (share_percent, applied) = (self.share_percent, self.applied.clone());
         let body = move |to: &mut dyn io::Write| {
             let mut to = ThrottledWriter::new(to, share_percent, applied);
-            sessions.write(&mut to)?;
+            engine_state.sessions.write(&mut to)?;
             image(&mut to)
         };
         Ok(Ok((meta, Box::new(body))))
@@ -148,6 +138,24 @@ impl SnapshotBuild {
         let (disk, path) = (Arc::clone(self.snapshots.disk()), self.snapshots.path().into());
         let snapshot = SnapshotFile { disk, path, meta: proto::SnapshotMeta::default(), body: 0 };
         Snapshot { meta: SnapshotMeta::default(), snapshot }
+    }
+}
+
+/// Returns the head of a snapshot, without its length and checksum.
+pub(super) fn describe(state: &EngineState, id: String, schema: Bytes) -> proto::SnapshotMeta {
+    let EngineState { records, sessions, .. } = state;
+    proto::SnapshotMeta {
+        id,
+        last_applied: records.applied.map(wire_log_id),
+        membership: Some(wire_stored(&records.membership, &records.removed)),
+        version: SNAPSHOT_VERSION,
+        time_unix_ms: records.time_unix_ms,
+        session_bytes: sessions.encoded_len(),
+        command_version: records.version,
+        history_sum: records.history,
+        term_gaps: records.term_gaps.to_wire(),
+        schema,
+        ..proto::SnapshotMeta::default()
     }
 }
 

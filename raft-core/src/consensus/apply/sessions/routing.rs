@@ -13,6 +13,10 @@ impl Sessions {
         self.keys.as_ref().is_some_and(|keys| keys.outages_ms().is_some())
     }
 
+    pub(crate) fn enable_new_rules(&mut self) {
+        self.keys.get_or_insert_default().enable_new_rules();
+    }
+
     pub(crate) fn add_outage(&mut self, length_ms: u64) {
         self.keys.iter_mut().for_each(|keys| keys.add_outage(length_ms));
     }
@@ -32,7 +36,7 @@ impl Sessions {
         nth: usize,
     ) -> Option<SessionDecision> {
         if wire.enables_rules == RULES {
-            self.keys.get_or_insert_default().enable_new_rules();
+            self.enable_new_rules();
             return Some(SessionDecision::Open(false));
         }
         if let Some(limits) = wire.key_limits {
