@@ -5,9 +5,12 @@
 
 # Makes secrets of the keys in a file of AWS variables, and prints the value for TELEGRAPH_S3.
 import_s3() {
-  local name value secret all=()
-  [[ -r $1 && $(grep -cvE "^(#.*|AWS_[A-Z_0-9]+=[^[:space:]\"'\\]+)?$" "$1") == 0 ]] ||
-    refuse "--s3 needs a file with lines such as AWS_REGION=eu-west-1, without quotes or spaces" || return
+  local name value secret lines wrong all=()
+  [[ -r $1 ]] || refuse "--s3: cannot read $1" || return
+  lines=$(sed -E $'1s/^\xef\xbb\xbf//; s/^[[:space:]]+|[[:space:]]+$//g' "$1") || return
+  wrong=$(sed -nE "/^(#.*|AWS_[A-Z_0-9]+=[^[:space:]\"'\\]+)?$/!{=;q;}" <<<"$lines")
+  [[ -z $wrong ]] ||
+    refuse "--s3 needs a file with lines such as AWS_REGION=eu-west-1, without quotes or spaces: see line $wrong" || return
   while IFS='=' read -r name value; do
     case $name in
       AWS_ACCESS_KEY_ID | AWS_SECRET_ACCESS_KEY | AWS_SESSION_TOKEN) name+=_FILE ;;
@@ -18,7 +21,7 @@ import_s3() {
     docker secret inspect "$secret" >/dev/null 2>&1 ||
       printf %s "$value" | quietly docker secret create --label "${of_stack#label=}" "$secret" - || return
     all+=("$name=/run/secrets/$secret")
-  done < <(grep ^AWS_ "$1")
+  done < <(grep ^AWS_ <<<"$lines")
   echo "${all[*]}"
 }
 

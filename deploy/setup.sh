@@ -52,9 +52,17 @@ check_arguments() {
       fail "'$number' is no port from 1 to 65535" 2
     fi
   done
-  [[ -z $s3_file || (-f $s3_file && $(grep -cvE "^(#.*|AWS_[A-Z_0-9]+=[^[:space:]\"'\\]+)?$" "$s3_file") == 0) ]] ||
-    fail "--s3 needs a file with lines such as AWS_REGION=eu-west-1, without quotes or spaces" 2
+  [[ -z $s3_file ]] || read_s3_file
   [[ -z $identity || -n $backup ]] || fail "--identity belongs to --restore" 2
+}
+
+# Sets `s3_lines`. This script is installed alone, so it cannot use bucket.sh.
+read_s3_file() {
+  local wrong
+  [[ -f $s3_file ]] || fail "--s3: cannot read $s3_file" 2
+  s3_lines=$(sed -E $'1s/^\xef\xbb\xbf//; s/^[[:space:]]+|[[:space:]]+$//g' "$s3_file")
+  wrong=$(sed -nE "/^(#.*|AWS_[A-Z_0-9]+=[^[:space:]\"'\\]+)?$/!{=;q;}" <<<"$s3_lines")
+  [[ -z $wrong ]] || fail "--s3 needs a file with lines such as AWS_REGION=eu-west-1, without quotes or spaces: see line $wrong" 2
 }
 
 # Takes the ports from the settings of an earlier run, and refuses to contradict them.
@@ -200,7 +208,7 @@ configure_backups() {
     telegraph-manager config print --config "$scratch/manager.toml" >/dev/null || fail "the settings were not changed" 2
     update telegraph-manager "$config" "$(<"$scratch/manager.toml")"
   fi
-  [[ -z $s3_file ]] || (umask 077 && update telegraph-manager "$etc/s3.env" "$(<"$s3_file")")
+  [[ -z $s3_file ]] || (umask 077 && update telegraph-manager "$etc/s3.env" "$s3_lines")
   [[ ! -e $etc/s3.env ]] || chmod 600 "$etc/s3.env"
 }
 

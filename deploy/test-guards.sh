@@ -58,6 +58,15 @@ test_a_backup_with_only_the_time_of_its_file_is_listed_in_order() {
   ends 0 'old.backup.*new.backup.age$' "$work/data.sh" list
 }
 
+test_the_variables_of_a_bucket_may_be_saved_on_windows() {
+  # shellcheck source=/dev/null
+  source "$work/common.sh"
+  printf '\xef\xbb\xbf AWS_REGION=here \r\n  \r\n# A comment\r\n' >"$work/s3.env"
+  ends 0 '^AWS_REGION=here$' import_s3 "$work/s3.env"
+  echo 'AWS_PROFILE="quoted"' >>"$work/s3.env"
+  ends 1 'line 4' import_s3 "$work/s3.env"
+}
+
 test_a_restore_warns_of_another_history_before_it_asks() {
   mock_job() { [[ $* != *'volume compare '*wrong* ]] || echo 'ANOTHER HISTORY' >&2; }
   export -f mock_job

@@ -47,12 +47,14 @@ pub fn duration(text: &str) -> Option<Duration> {
     (Duration::from_millis(time.as_millis().try_into().ok()?) == time).then_some(time)
 }
 
-/// Parses a number of bytes, such as `500k`, `20 MB` or `1G`. `Mb` is refused, as it may mean bits.
+/// Parses a number of bytes, such as `500k`, `20 MB`, `1G` or `48MiB`. `Mb` is refused, as it may
+/// mean bits.
 pub fn bytes(text: &str) -> Option<u64> {
     let text = text.trim();
     let text = text.strip_suffix('B').unwrap_or(text).to_ascii_lowercase();
-    let units = [("k", 1_000), ("m", 1_000_000), ("g", 1_000_000_000), ("", 1)];
-    units.into_iter().find_map(|(unit, size)| {
+    let decimal = [("k", 1_000), ("m", 1_000_000), ("g", 1_000_000_000), ("", 1)];
+    let binary = [("ki", 1 << 10), ("mi", 1 << 20), ("gi", 1 << 30)];
+    decimal.into_iter().chain(binary).find_map(|(unit, size)| {
         text.strip_suffix(unit)?.trim_end().parse::<u64>().ok()?.checked_mul(size)
     })
 }

@@ -9,6 +9,9 @@ use anyhow::{Context as _, Result, bail, ensure};
 /// Beginning of every file of age.
 pub(crate) const MAGIC: &[u8] = b"age-encryption.org/";
 
+/// Beginning of every private key.
+const PRIVATE_KEY: &str = "AGE-SECRET-KEY-";
+
 /// Size at which a file is no list of keys.
 const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 
@@ -20,14 +23,22 @@ const NOT_BUILT: &str = "this program was built without the feature `encryption`
 pub struct Recipients(Vec<String>);
 
 impl Recipients {
-    /// Takes keys that are separated by commas or white space. An error repeats none of them,
-    /// because one may be a private key.
+    /// Takes keys that are separated by commas or white space, and skips comments. An error repeats
+    /// none of them, because one may be a private key.
     pub fn parse(texts: &[String]) -> Result<Recipients> {
-        let words = texts.iter().flat_map(|it| it.split(',')).flat_map(str::split_whitespace);
-        let recipients = Recipients(words.map(str::to_lowercase).collect());
+        let lines = || texts.iter().flat_map(|it| it.lines()).map(str::trim);
+        let words = lines().filter(|it| !it.starts_with('#')).flat_map(|it| it.split(','));
+        let recipients =
+            Recipients(words.flat_map(str::split_whitespace).map(str::to_lowercase).collect());
+
         ensure!(
-            !recipients.0.iter().any(|it| it.starts_with("age-secret-key-")),
+            !lines().any(|it| it.to_uppercase().contains(PRIVATE_KEY)),
             "a private key must stay off the nodes; give the public one, from `age-keygen -y FILE`"
+        );
+        // A file that has lost its line breaks is one comment, and must not turn encryption off.
+        ensure!(
+            !recipients.is_empty() || !lines().any(|it| it.contains('#')),
+            "there are only comments; give public keys from `age-keygen`, which begin with age1"
         );
         recipients.encrypt(&mut io::sink(), |_| Ok(()))?;
         Ok(recipients)
@@ -87,8 +98,14 @@ impl Identity {
                 "it is encrypted itself; pipe `age --decrypt FILE` into `--identity -`"
             );
             let text = raft_core_disk::text::decode(&bytes)?;
-            ensure!(text.contains("AGE-SECRET-KEY-"), "it has no private key from `age-keygen`");
-            Ok(Identity(Vec::from_iter(text.lines().map(str::trim)).join("\n")))
+
+            // A password manager may have joined the lines, so that the key follows a comment.
+            let words = text.split(|it: char| !it.is_ascii_alphanumeric() && it != '-');
+            let keys = Vec::from_iter(words.filter_map(|it| it.get(it.find(PRIVATE_KEY)?..)));
+            ensure!(!keys.is_empty(), "it has no private key from `age-keygen`");
+            let whole = Vec::from_iter(keys.into_iter().filter(|key| is_whole(key)));
+            ensure!(!whole.is_empty(), "its private key is mistyped or cut short");
+            Ok(Identity(whole.join("\n")))
         };
         read().with_context(|| format!("--identity {}", file.display()))
     }
@@ -111,6 +128,17 @@ impl Identity {
     pub(crate) fn decrypt(&self, _: impl BufRead) -> Result<Box<dyn Read>> {
         bail!(NOT_BUILT)
     }
+}
+
+#[cfg(feature = "encryption")]
+fn is_whole(private_key: &str) -> bool {
+    age::IdentityFile::from_buffer(private_key.as_bytes()).is_ok()
+}
+
+/// Leaves the refusal to `decrypt`, since a plain backup needs no key.
+#[cfg(not(feature = "encryption"))]
+fn is_whole(_: &str) -> bool {
+    true
 }
 
 /// Names the cause of what age calls a decryption error.

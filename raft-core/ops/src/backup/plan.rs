@@ -12,7 +12,7 @@ use crate::backup::archive::Archive;
 use crate::backup::encryption::Recipients;
 use crate::backup::location::{backups_below, veto};
 use crate::backup::schedule::{self, BackupSchedule, Notice};
-use crate::backup::store::{Store, bucket_of, is_url};
+use crate::backup::store::{Store, bucket_of};
 use crate::clock::utc;
 use crate::http::client_threads::ClientThreads;
 use crate::program::Program;
@@ -49,8 +49,12 @@ impl BackupPlan {
             holds.then_some(()).ok_or_else(|| WrongPlan { flag, why: why.into() })
         };
         let recipients = Recipients::parse(recipients).map_err(wrong("backup-recipients"))?;
-        let is_directory = local.iter().all(|it| !is_url(&it.directory));
-        require(is_directory, "backup-dir", "a bucket belongs in --backup-url")?;
+        let is_directory = local.iter().all(|it| !it.directory.to_string_lossy().contains("://"));
+        require(
+            is_directory,
+            "backup-dir",
+            "it must be a local path; a bucket belongs in --backup-url",
+        )?;
         if let Some(BackupSchedule { directory: url, every, keep }) = &uploads {
             bucket_of(url).map_err(wrong("backup-url"))?;
             require(every.as_secs() >= 60, "backup-every", "must be at least a minute")?;

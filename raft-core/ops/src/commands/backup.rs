@@ -16,7 +16,6 @@ use crate::admin::query::refusal;
 use crate::backup::encryption::Recipients;
 use crate::backup::output::Output;
 use crate::backup::request::{Extent, Made, back_up, back_up_stopped};
-use crate::backup::store::is_url;
 use crate::cli::output::{result, warning};
 use crate::commands::particulars::{Particulars, Target};
 
@@ -69,7 +68,10 @@ impl<T: Target> BackupArgs<T> {
         let &Particulars { program, warn_of_backup, .. } = of;
         let Self { file, backup_recipients, target, limit, whole_log, before, snapshot, with_log } =
             self;
-        ensure!(!is_url(&file), "only `serve --backup-url` uploads; name a file, or - for a pipe");
+        ensure!(
+            !file.to_string_lossy().contains("://"),
+            "only `serve --backup-url` uploads; name a file, or - for a pipe"
+        );
         let is_given = backup_recipients.iter().any(|it| !it.trim().is_empty());
         let keys = if is_given { backup_recipients } else { target.recipients()? };
         let recipients = Recipients::parse(&keys).context("--backup-recipients")?;

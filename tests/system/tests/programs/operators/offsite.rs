@@ -83,6 +83,21 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         site.ends("backups renamed.backup.age", 0, "time unknown, file changed");
         assert_eq!(site.objects("backups renamed.backup.age")[0]["time_unix_ms"], 0);
         site.ends("backups backups --identity key", 0, "intact");
+        fs::write(site.path("joined"), format!("Public key: {PUBLIC}\n# created: today {PRIVATE}"))
+            .unwrap();
+        site.ends("backups backups --identity joined", 0, "intact");
+        fs::write(site.path("short"), &PRIVATE[..50]).unwrap();
+        assert!(!site.ends("backups backups --identity short", 1, "mistyped").contains("UNUSABLE"));
+        for (keys, code) in
+            [(format!("# ours {PUBLIC}"), 1), (format!("# ours\r\n{PUBLIC}\r\n"), 0)]
+        {
+            let made = site.command("backup - --backup-recipients").arg(keys).output().unwrap();
+            assert!(
+                made.status.code() == Some(code) && !names_alice(&made.stdout),
+                "{}",
+                shown(&made)
+            );
+        }
         site.ends("backups backups --identity other", 1, "encrypted to other keys");
         site.lose(0, node);
 
