@@ -51,6 +51,7 @@ stage_tests() {
 stage_tool_tests() {
   need_compiler
   need git git
+  need curl curl
   need strace strace
   need exiftool libimage-exiftool-perl
   need faketime faketime
@@ -478,6 +479,8 @@ stage_host() {
   git rev-parse || missing "a git clone"
   need curl curl
   python3 -c 'import ensurepip' || install_packages python3-venv || missing "Python with venv"
+  need age-keygen age
+  need sqlite3 sqlite3
   need /usr/sbin/nginx nginx-light
   need javac default-jdk-headless
   if ! node --experimental-eventsource --eval EventSource 2>/dev/null; then

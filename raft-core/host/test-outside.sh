@@ -2,11 +2,12 @@
 # Follows TUTORIAL.md outside the checkout, with the last commit. It needs the ports 7001 to 7004 and
 # 8000 to 8004, and for `git` a Docker engine without a stack, image or volume named after `seats`.
 #
-#   raft-core/host/test-outside.sh [git] [packages] [callers] [proxy] [floats]     all by default
+#   raft-core/host/test-outside.sh [git] [packages] [callers] [proxy] [floats] [ledger]     all by default
 #
 # `git` and `packages` name the source of the crates; only `git` goes on to Docker Swarm. `callers` runs
 # a generated Python client through KILLS (50) kills of the leader, and then schemathesis. `proxy`
 # runs Python, Java and Node behind nginx. `floats` builds a service without the workspace's features.
+# `ledger` follows EXISTING.md, and takes its example with ROWS (a million) through the loss of disks.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
@@ -47,8 +48,12 @@ BASH
 
 follow_tutorial() {
   script_of_tutorial >tutorial.sh
+  outside timeout 1500 bash -e tutorial.sh
+}
+
+outside() {
   env -u RUSTC_WORKSPACE_WRAPPER -u CARGO_TARGET_DIR CARGO_BUILD_BUILD_DIR="$target/outside" \
-    CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_TERM_QUIET=true timeout 1500 bash -e tutorial.sh
+    CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_TERM_QUIET=true "$@"
 }
 
 test_git() {
@@ -118,9 +123,28 @@ BASH
   } | follow_tutorial
 }
 
-(($#)) || set -- git floats packages callers proxy
+test_ledger() {
+  cp -r "$root"/raft-core/host/examples/ledger/{Cargo.toml,src} "$root/rustfmt.toml" .
+  sed -i "s|path = \"[./]*\"|git = \"file://$root\"|" Cargo.toml
+  cargo fmt --check
+  # With the same features, the program and its test share one build of raft-core.
+  outside RUSTC_WORKSPACE_WRAPPER="$root/.ci/clippy" sh -c 'cargo build --all-targets && cargo test'
+  PATH=$PWD/target/debug:$PATH
+
+  mkdir guide drill
+  {
+    # shellcheck disable=SC2016 # The inner shell expands it.
+    echo 'trap '"'"'kill $(jobs -p) 2>/dev/null || true'"'"' EXIT'
+    awk '/^```/ { inside = $0 == "```sh"; next } inside' "$root/raft-core/host/EXISTING.md"
+  } >guide.sh
+  (cd guide && timeout 600 bash -e ../guide.sh) | tee guide.log
+  [[ $(tail -n 1 guide.log) == 125 ]] || fail "the guide does not end with the restored balance"
+  (cd drill && timeout 2400 python3 -B "$root/raft-core/host/tests/ledger.py" "${ROWS:-1000000}")
+}
+
+(($#)) || set -- git floats ledger packages callers proxy
 for part; do
-  declare -F "test_$part" >/dev/null || fail "there is no part '$part'; give git, packages, callers, proxy or floats"
+  declare -F "test_$part" >/dev/null || fail "there is no part '$part'; give git, packages, callers, proxy, floats or ledger"
   mkdir "$scratch/$part"
   cd "$scratch/$part"
   "test_$part"

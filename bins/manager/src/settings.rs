@@ -17,6 +17,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clap::builder::BoolishValueParser;
 use raft_core_net::Limits;
 pub(crate) use raft_core_ops::cli::assembly::host_name;
 use raft_core_ops::cli::assembly::{HostFlag, ScanFlag, spelling_in_use};
@@ -56,11 +57,14 @@ pub(crate) struct Settings {
     pub(crate) client_addresses: Vec<String>,
     /// With `true`, this manager stays a standby: it forms no cluster, and is never given a vote.
     #[arg(long, env = "TELEGRAPH_NEVER_VOTES", value_name = "BOOLEAN")]
+    #[arg(num_args = 0..=1, default_missing_value = "true")]
+    #[arg(value_parser = BoolishValueParser::new())]
     pub(crate) never_votes: Option<bool>,
     /// With `true`, this manager serves clients even if its data differs from that of a majority.
     /// Its answers may then be wrong [default: false].
     #[arg(long, env = "TELEGRAPH_NO_FENCE", value_name = "BOOLEAN")]
     #[arg(num_args = 0..=1, default_missing_value = "true")]
+    #[arg(value_parser = BoolishValueParser::new())]
     pub(crate) no_fence: Option<bool>,
     /// DNS name that resolves to all managers. The port is that of --raft-listen unless given, here
     /// and below.
@@ -221,6 +225,8 @@ pub(crate) struct Settings {
     /// With `true`, no new cluster is formed while --backup-dir or --backup-url holds backups. A
     /// manager without data then waits for a running or restored cluster [default: false].
     #[arg(long, env = "TELEGRAPH_WAIT_FOR_RESTORE", value_name = "BOOLEAN")]
+    #[arg(num_args = 0..=1, default_missing_value = "true")]
+    #[arg(value_parser = BoolishValueParser::new())]
     pub(crate) wait_for_restore: Option<bool>,
     /// Format of the logs: lines for people, or JSON [default: pretty].
     #[arg(long, env = "TELEGRAPH_LOG_FORMAT", value_name = "FORMAT")]

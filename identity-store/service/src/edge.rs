@@ -21,7 +21,8 @@ pub(crate) mod state;
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn_with_state, map_request};
+use raft_core_ops::http::refused_body::drained_if_unread;
 
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::state::Edge;
@@ -44,5 +45,6 @@ pub(crate) fn router(edge: Edge) -> Router {
         })
         .layer(DefaultBodyLimit::max(extract::MAX_BODY_BYTES))
         .layer(from_fn_with_state(edge.clone(), middleware::process_request))
+        .layer(map_request(async |request| drained_if_unread(request)))
         .with_state(edge)
 }

@@ -11,17 +11,12 @@ use raft_core::{Node, NodeBuilder, Position};
 use raft_core_ops::backup::catalogue::ReadContent;
 use raft_core_ops::program::Program;
 
+use crate::embedded::inspection::{Inspector, Lines};
+use crate::embedded::launch::Started;
 use crate::gateway::state::Gateway;
-use crate::inspection::{Inspector, Lines};
 
 /// Creates all routes of a started node. It runs on the threads that serve HTTP.
 pub(crate) type MakeRouter<'a> = Box<dyn FnOnce(&Arc<Gateway>) -> Router + Send + 'a>;
-
-pub(crate) struct Started<'a> {
-    pub(crate) node: Node,
-    pub(crate) inspector: Inspector,
-    pub(crate) make_router: MakeRouter<'a>,
-}
 
 pub(crate) trait Application: Sync {
     fn program(&self) -> Program;
@@ -41,7 +36,7 @@ pub(crate) trait Application: Sync {
         &'a self,
         builder: NodeBuilder,
         flags: &'a ArgMatches,
-    ) -> BoxFuture<'a, Result<Started<'a>, StartError>>;
+    ) -> BoxFuture<'a, Result<Started<MakeRouter<'a>>, StartError>>;
 
     /// Starts a node without the application's settings, routes and tasks.
     fn start_copy(

@@ -52,5 +52,8 @@ fn members_of_row(table: &RawTable, mut row: &[u8]) -> Option<String> {
     table.key.write_json(&mut row, &mut text).ok()?;
     text.extend(br#","value":"#);
     table.value.write_json(&mut row, &mut text).ok()?;
-    String::from_utf8(text).ok().filter(|_| row.is_empty()).map(crate::json_line::within_one_line)
+    String::from_utf8(text)
+        .ok()
+        .filter(|_| row.is_empty())
+        .map(crate::embedded::json_line::within_one_line)
 }

@@ -29,6 +29,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use axum::{Extension, Router};
 use futures_util::future::BoxFuture;
+use raft_core_ops::admin::status::wait_after_start;
 
 use crate::gateway::backend::Backend;
 use crate::gateway::call::{COMMANDS_PATH, Call};
@@ -101,8 +102,12 @@ async fn changes<S: Service>(call: Call<S>) -> Result<Response, Problem> {
 }
 
 async fn readyz(State(gateway): Shared) -> Result<&'static str, Problem> {
-    let ready = gateway.replica.readiness().and_then(|()| gateway.replica.takes_writes());
-    ready.map(|()| "ready\n").map_err(|why| Kind::Unavailable.because(why))
+    let replica = &gateway.replica;
+    replica.readiness().map_err(|why| Kind::Unavailable.because(why))?;
+    match wait_after_start(&replica.node, replica.program) {
+        Some(wait) => Err(Kind::Unavailable.because(wait.detail)),
+        None => Ok("ready\n"),
+    }
 }
 
 async fn document(State(gateway): Shared) -> impl IntoResponse {

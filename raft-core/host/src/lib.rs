@@ -8,22 +8,18 @@
 //! repeated by `gateway/watcher.rs`. A failure becomes a problem document (`gateway/problem.rs`).
 //!
 //! `host.rs` collects what the application adds, `cli.rs` parses the command line, and `server.rs`
-//! starts and stops the parts in order. Administration, backups, certificates and the listener come
-//! from `raft-core-ops`.
+//! puts the gateway before a node. The node's life and the operator's commands are those of
+//! [`embedded`], which uses nothing else of this crate.
 
-mod admin;
 mod application;
 mod cli;
 mod dump;
+pub mod embedded;
 mod gateway;
 mod host;
-mod inspection;
-mod json_line;
-mod key_limits;
 mod logging;
 mod parts;
 mod replay;
-mod replica;
 mod sample;
 mod server;
 mod service;

@@ -12,7 +12,8 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Registry, reload};
 
-use crate::settings::{DEFAULT_LOG, LogFormat, Settings, WrongSettings};
+use crate::embedded::error::WrongSettings;
+use crate::settings::{DEFAULT_LOG, LogFormat, Settings};
 
 pub(crate) const ACCESS_TARGET: &str = "raft_core_host::access";
 

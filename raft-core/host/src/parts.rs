@@ -11,17 +11,20 @@ use raft_core::{Node, NodeBuilder, Position};
 use raft_core_ops::backup::catalogue::ReadContent;
 use raft_core_ops::program::Program;
 
-use crate::application::{Application, Started};
+use crate::application::{Application, MakeRouter};
+use crate::embedded::inspection::{Inspector, Lines, proposals};
+use crate::embedded::launch::Started;
+use crate::embedded::particulars::program;
+use crate::embedded::switches::Switch;
 use crate::gateway::backend::{Backend, Rights};
 use crate::gateway::body::UnknownFields;
 use crate::gateway::openapi::operation::Operation;
 use crate::gateway::openapi::{self, Payloads};
 use crate::gateway::state::Gateway;
 use crate::gateway::{self, Additions};
-use crate::inspection::{Inspector, Lines, inspector, proposals};
 use crate::sample::Samples;
-use crate::service::{Service, backup_content};
-use crate::settings::switches::{Switch, TABLE_BUFFER_BYTES, TABLE_CACHE_BYTES};
+use crate::service::{Service, backup_content, inspector};
+use crate::settings::switches::{TABLE_BUFFER_BYTES, TABLE_CACHE_BYTES};
 use crate::tokens::SCOPES;
 
 type Routes<S> = Box<dyn Fn(<S as Service>::Node, &ArgMatches) -> Router + Send + Sync>;
@@ -76,20 +79,7 @@ impl<S: Service> Application for Parts<S> {
     }
 
     fn program(&self) -> Program {
-        Program {
-            name: self.name,
-            noun: "node",
-            authority: "raft-core cluster authority",
-            on_failed_rollback: |path, error| {
-                tracing::warn!(
-                    target: "raft_core_host::host",
-                    path = %path.display(),
-                    %error,
-                    "failed to roll a file back after a failed certificate update; check that the \
-                     certificate and key files still match"
-                );
-            },
-        }
+        program(self.name)
     }
 
     fn add_flags(&self, serve: clap::Command) -> clap::Command {
@@ -109,17 +99,17 @@ impl<S: Service> Application for Parts<S> {
         &'a self,
         builder: NodeBuilder,
         flags: &'a ArgMatches,
-    ) -> BoxFuture<'a, Result<Started<'a>, StartError>> {
+    ) -> BoxFuture<'a, Result<Started<MakeRouter<'a>>, StartError>> {
         let builder = self.configure.iter().fold(builder, |builder, edit| edit(builder, flags));
         let size = |flag: Switch| flag.size(flags).map(|it| it.try_into().unwrap_or(usize::MAX));
         let starting =
             S::start_with_memory(builder, size(TABLE_CACHE_BYTES), size(TABLE_BUFFER_BYTES));
         Box::pin(async move {
             let typed = starting.await?;
-            Ok(Started {
+            Ok(Started::<MakeRouter<'a>> {
                 node: typed.node().clone(),
                 inspector: inspector::<S>(typed.clone()),
-                make_router: Box::new(move |gateway| self.router(typed, flags, gateway)),
+                own: Box::new(move |gateway| self.router(typed, flags, gateway)),
             })
         })
     }

@@ -11,7 +11,7 @@ use raft_core_ops::certs::generate_authority;
 use tokio::task::block_in_place;
 
 use crate::application::Application;
-use crate::inspection::Inspector;
+use crate::embedded::inspection::Inspector;
 
 /// More entries or bytes than any backup has.
 const ALL: u64 = 1 << 50;

@@ -3,10 +3,10 @@
 use std::io::Write;
 use std::marker::PhantomData;
 use std::ops::Deref;
+use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use raft_core::command::schema::Types;
-use raft_core::command::support::types_of;
 use raft_core::command::{Handle, Protocol, TypedAppliedCommand};
 use raft_core::error::StartError;
 use raft_core::offline::contents::BackupContents;
@@ -19,9 +19,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::dump;
-
-/// Files that a state machine keeps in the data directory.
-pub(crate) const MACHINE_FILES: [&str; 2] = ["tables.redb", "tables.damaged"];
+use crate::embedded::inspection::{Inspector, Subject, lines_of, write_log};
+use crate::embedded::particulars::content_of;
 
 pub(crate) type CommandOf<S> = <<S as Service>::Protocol as Protocol>::Command;
 pub(crate) type ReplyOf<S> = <<S as Service>::Protocol as Protocol>::Reply;
@@ -63,16 +62,23 @@ pub trait Service: 'static {
     /// Returns the types of the stored data, if they are checked.
     #[doc(hidden)]
     fn types() -> Option<Types> {
-        None
+        Self::Protocol::stored_types()
     }
 }
 
 /// Describes a backup for the operator of a service.
 pub(crate) fn backup_content<S: Service>(backup: BackupContents) -> anyhow::Result<Content> {
-    if S::types().is_some_and(|types| !backup.fits(&types)) {
-        return Ok(Content::Foreign("it does not have the types of this program".into()));
-    }
-    Content::of_any_service(backup)
+    content_of(backup, S::types())
+}
+
+pub(crate) fn inspector<S: Service>(node: S::Node) -> Inspector {
+    Arc::new(move |subject| {
+        let node = node.clone();
+        lines_of(move |to| match subject {
+            Subject::Log { after } => write_log(&*node, after, to),
+            Subject::State { table } => S::dump(&node, table.as_deref(), to),
+        })
+    })
 }
 
 /// A service whose state is in memory.
@@ -94,10 +100,6 @@ impl<M: Queries<Query: Serialize>> Service for InMemory<M> {
         // A copy, so that a slow reader holds up no command.
         let copy = tokio::runtime::Handle::current().block_on(node.read_local(M::clone))?;
         dump::state(&copy.value, to)
-    }
-
-    fn types() -> Option<Types> {
-        M::CHECKS_TYPES.then(types_of::<M>)
     }
 }
 
@@ -134,9 +136,5 @@ impl<M: RedbQueries<Query: Serialize>> Service for OnDisk<M> {
 
     fn dump(node: &RedbNode<M>, table: Option<&str>, to: &mut dyn Write) -> anyhow::Result<()> {
         dump::tables(raft_core_redb::inspection::tables(node.reader())?, table, to)
-    }
-
-    fn types() -> Option<Types> {
-        raft_core::state_machine::OnDiskStateMachine::types(&Store::<M>::new())
     }
 }

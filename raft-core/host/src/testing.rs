@@ -27,11 +27,13 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tower::ServiceExt as _;
 
-use crate::application::{Application, Started};
+use crate::application::Application;
 use crate::cli::definition;
+use crate::embedded::flags::ServeFlags as _;
+use crate::embedded::launch::Started;
+use crate::embedded::replica::Replica;
 use crate::gateway::state::Gateway;
 use crate::host::HostBuilder;
-use crate::replica::Replica;
 use crate::service::Service;
 use crate::settings::Settings;
 use crate::tokens::{self, Tokens};
@@ -103,21 +105,21 @@ impl TestHost {
         let flags = all.subcommand_matches("serve").unwrap_or(&all);
         let directory = tempfile::tempdir()?;
         let mut settings = Settings::from_arg_matches(flags)?;
-        settings.node.data.data_dir.get_or_insert_with(|| directory.path().join("data"));
+        settings.cluster.node.data.data_dir.get_or_insert_with(|| directory.path().join("data"));
         let token_file = directory.path().join("tokens");
         std::fs::write(&token_file, "")?;
         let tokens = Arc::new(Tokens::open(Some(token_file.clone()), application.scopes())?);
 
-        let builder = NodeBuilder::from(settings.config(program.name, flags)?);
-        let Started { node, make_router, .. } = application.start(builder, flags).await?;
+        let builder = NodeBuilder::from(settings.config(program, flags)?);
+        let Started { node, own: make_router, .. } = application.start(builder, flags).await?;
         node.bootstrap().await?;
         node.wait_for_read(ReadLevel::Linearizable, START_TIMEOUT).await?;
-        let keys = crate::key_limits::flags(&settings);
+        let keys = settings.cluster.key_flags();
         if let Some(keys) = keys {
             let life = Duration::from_secs(keys.ttl_seconds);
             Box::pin(node.set_key_limits(keys.keys, life, START_TIMEOUT)).await?;
         }
-        let replica = Arc::new(Replica::new(node, program, keys, Default::default()));
+        let replica = Replica::new(node, program, &settings.cluster, Default::default());
         while replica.readiness().is_err() {
             replica.node.wait_for_read(ReadLevel::Linearizable, START_TIMEOUT).await?;
             tokio::task::yield_now().await;
@@ -134,7 +136,7 @@ impl TestHost {
     #[must_use]
     pub fn caller(&self, name: &str, scopes: &[&str]) -> TestCaller {
         let token = tokens::add(&self.token_file, name, &[scopes.join(",")], true);
-        let token = token.expect("the name must be valid");
+        let token = token.expect("the name must be valid").token;
         assert_eq!(self.tokens.reload(), None, "the scopes must be known");
         TestCaller { entrance: self.entrance.clone(), token }
     }

@@ -57,6 +57,11 @@ impl Caller {
     }
 }
 
+pub(crate) struct NewToken {
+    pub(crate) token: String,
+    pub(crate) scopes: String,
+}
+
 /// The tokens that a node accepts.
 pub(crate) enum Tokens {
     /// None is needed, and everybody is this caller.
@@ -135,13 +140,14 @@ pub(crate) fn list(file: &Path, scopes: &[&str]) -> anyhow::Result<Vec<Caller>> 
     read(file, scopes).into_iter().collect()
 }
 
-/// Adds a caller to a file, which is created if it is missing, and returns the new token.
+/// Adds a caller to a file, which is created if it is missing, and returns the new token and its
+/// scopes. Without any, a further token gets those of the newest one of that name.
 pub(crate) fn add(
     file: &Path,
     name: &str,
     scopes: &[String],
     may_exist: bool,
-) -> anyhow::Result<String> {
+) -> anyhow::Result<NewToken> {
     let is_plain = name.chars().all(|it| it.is_alphanumeric() || "-_.@".contains(it));
     let is_valid = is_plain && (1..=64).contains(&name.chars().count());
     ensure!(
@@ -151,18 +157,27 @@ pub(crate) fn add(
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(anyhow::Error::msg)?;
     let token = hex::encode(secret);
-    let (scopes, hash) = (scopes.join(",").to_lowercase(), hex::encode(Sha256::digest(&token)));
+    let hash = hex::encode(Sha256::digest(&token));
+
+    let keeps_scopes = scopes.is_empty();
+    let mut scopes = scopes.join(",").to_lowercase();
     edit(file, |lines| {
-        let is_taken = lines.iter().any(|line| is_named(line, name));
+        let newest = lines.iter().rfind(|line| is_named(line, name));
         ensure!(
-            may_exist || !is_taken,
+            may_exist || newest.is_none(),
             "`{name}` already has a token; add --another to create a second one. The old one stays \
              valid until you run `token revoke {name} --older`"
         );
+        if keeps_scopes
+            && let Some(line) = newest
+            && let [_, granted @ .., _] = &Vec::from_iter(words(without_comment(line)))[..]
+        {
+            scopes = granted.join(",");
+        }
         lines.push(format!("{name} {scopes} {hash}"));
         Ok(())
     })?;
-    Ok(token)
+    Ok(NewToken { token, scopes })
 }
 
 pub(crate) fn revoke(file: &Path, name: &str, keeps_newest: bool) -> anyhow::Result<()> {
@@ -195,6 +210,10 @@ fn is_named(line: &str, name: &str) -> bool {
     words(line).next() == Some(name)
 }
 
+fn without_comment(line: &str) -> &str {
+    line.split('#').next().unwrap_or_default().trim()
+}
+
 fn words(line: &str) -> impl Iterator<Item = &str> {
     line.split(|it: char| it == ',' || it.is_whitespace()).filter(|word| !word.is_empty())
 }
@@ -209,7 +228,7 @@ fn read(file: &Path, scopes: &[&str]) -> Vec<anyhow::Result<Caller>> {
         Ok(content) => content,
         Err(error) => return vec![Err(error)],
     };
-    let lines = content.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
+    let lines = content.lines().map(without_comment);
     let lines = lines.zip(1..).filter(|(line, _)| !line.is_empty());
     lines
         .map(|(line, nth)| parse(line, scopes).with_context(|| format!("{}, line {nth}", failed())))

@@ -94,8 +94,3 @@ impl<T: Target, D: Destination> Command<T, D> {
         }
     }
 }
-
-/// Returns the exit code of `status` and `health` once the node has answered.
-pub fn readiness_code(is_ready: bool) -> ExitCode {
-    ExitCode::from(if is_ready { 0 } else { 3 })
-}

@@ -23,7 +23,7 @@ use crate::program::Program;
 pub async fn examine(
     program: Program,
     node: &Config,
-    rest_listen: SocketAddr,
+    rest_listen: Option<SocketAddr>,
     state: &State,
     data_memory: u64,
 ) -> Vec<(String, Finding)> {
@@ -31,7 +31,9 @@ pub async fn examine(
     if matches!(state, State::Stopped) {
         findings.extend(log::examine(&node.data_dir).map(|it| ("log", it)));
     }
-    findings.push(("port (REST)", network::tcp_port(program, rest_listen, state)));
+    if let Some(address) = rest_listen {
+        findings.push(("port (REST)", network::tcp_port(program, address, state)));
+    }
     // A node for development is alone, and its address is only a placeholder.
     if !node.allow_plaintext {
         findings.push(("port (Raft)", network::tcp_port(program, node.listen, state)));

@@ -3,5 +3,6 @@
 pub mod client_threads;
 pub mod connection;
 pub mod listener;
+pub mod refused_body;
 pub mod response_body;
 mod system;

@@ -14,6 +14,8 @@ pub const DAMAGED_DATA: &str = "\
 pub struct Program {
     /// Name of the command, and the DNS name that the certificates of all nodes have in common.
     pub name: &'static str,
+    /// The words before an operator's command, for advice such as "run `example doctor`".
+    pub command: &'static str,
     /// Its word for a node.
     pub noun: &'static str,
     /// Common name of the CAs that it creates.
@@ -25,6 +27,7 @@ pub struct Program {
 #[cfg(test)]
 pub(crate) const EXAMPLE: Program = Program {
     name: "example",
+    command: "example",
     noun: "node",
     authority: "Example authority",
     on_failed_rollback: |_, _| {},

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use clap::Args;
 use raft_core_ops::admin::observations::HOLD;
-use raft_core_ops::commands::readiness_code;
+use raft_core_ops::cli::output::readiness_code;
 use serde_json::json;
 use telegraph_service::operator::query::{describe_cluster, describe_manager};
 use telegraph_service::probe::Probe;

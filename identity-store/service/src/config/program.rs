@@ -4,6 +4,7 @@ use raft_core_ops::program::Program;
 
 pub(crate) const PROGRAM: Program = Program {
     name: "telegraph-manager",
+    command: "telegraph-manager",
     noun: "manager",
     authority: "Telegraph cluster authority",
     on_failed_rollback: |path, error| {

@@ -9,7 +9,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use raft_core_metrics::Page;
-use raft_core_ops::admin::{observations, status};
+use raft_core_ops::admin::status;
 use raft_core_ops::http::connection::{Connection, Purpose};
 use telegraph_proto::admin::Check;
 use telegraph_proto::rest;
@@ -84,7 +84,7 @@ pub(crate) fn checks(edge: &Edge) -> [Check; 4] {
 
 /// Returns the conditions under which clients should use this manager.
 fn with_hold(edge: &Edge) -> Vec<Check> {
-    checks(edge).into_iter().chain(observations::hold(&edge.api.node, PROGRAM)).collect()
+    checks(edge).into_iter().chain(status::wait_after_start(&edge.api.node, PROGRAM)).collect()
 }
 
 /// Time for which a rendered metrics page is reused. A client that requests thousands of pages and

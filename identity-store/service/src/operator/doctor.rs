@@ -23,7 +23,8 @@ const DISCOVERY_ADVICE: &str = "Choose another with --discovery-listen, or `off`
 pub async fn examine(config: &ManagerConfig, needs_discovery: bool) -> Vec<(String, Finding)> {
     let state = State::of(PROGRAM, &config.node.data_dir).await;
     let memory = state.own().map_or(0, |own| own.accounts) * ACCOUNT_MEMORY;
-    let mut all = doctor::examine(PROGRAM, &config.node, config.rest_listen, &state, memory).await;
+    let mut all =
+        doctor::examine(PROGRAM, &config.node, Some(config.rest_listen), &state, memory).await;
     if let Some(address) = config.discovery_listen {
         all.push(("port (UDP)".into(), discovery(address, &state, needs_discovery)));
     }

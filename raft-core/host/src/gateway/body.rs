@@ -1,26 +1,21 @@
 //! The body of a request: it is read within limits, and decoded from JSON.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::body::{BodyDataStream, HttpBody};
+use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_TYPE, EXPECT};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Version};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use raft_core_ops::http::connection::ActiveRequest;
+use raft_core_ops::http::refused_body::drain;
 use serde::de::DeserializeOwned;
-use tokio::time::timeout;
 
 use crate::gateway::problem::{Kind, Problem};
 
 /// Maximum size of a body, in bytes: that of a log entry.
 const BODY_BYTES: usize = 1 << 20;
-
-/// Limits for reading the rest of a body that was refused.
-const DISCARDED_BYTES: usize = 64 << 20;
-const DISCARD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What happens to a field of a request that its type lacks.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,22 +40,15 @@ pub(super) async fn read(body: &mut BodyDataStream) -> Result<Bytes, Problem> {
     Ok(bytes.into())
 }
 
-/// Reads the rest of a refused body in the background. Many clients of HTTP/1 send all of it before
-/// they look for a response, and would see only a broken connection.
-pub(super) fn discard(head: &Parts, mut body: BodyDataStream, slot: Arc<ActiveRequest>) {
-    if head.version >= Version::HTTP_2 || head.headers.contains_key(EXPECT) || body.is_end_stream()
-    {
+/// Reads the rest of a refused body in the background, and holds its slot meanwhile.
+pub(super) fn discard(head: &Parts, body: BodyDataStream, slot: Arc<ActiveRequest>) {
+    if head.headers.contains_key(EXPECT) || body.is_end_stream() {
         return;
     }
-    tokio::spawn(timeout(DISCARD_TIMEOUT, async move {
+    tokio::spawn(async move {
         let _slot = slot;
-        let mut bytes = 0;
-        while bytes < DISCARDED_BYTES
-            && let Some(Ok(chunk)) = body.next().await
-        {
-            bytes += chunk.len();
-        }
-    }));
+        drain(body).await;
+    });
 }
 
 pub(super) fn parse<T: DeserializeOwned>(

@@ -15,12 +15,12 @@ use serde::Deserialize;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
 
+use crate::embedded::json_line;
 use crate::gateway::backend::Backend;
 use crate::gateway::events;
 use crate::gateway::exchange::{CHECK_INTERVAL, Exchange};
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::quotas::Pool;
-use crate::json_line;
 use crate::service::{ChangeOf, Service};
 
 /// Time for which a response waits for the first read of the log.

@@ -7,8 +7,8 @@ use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use raft_core::Position;
 
+use crate::embedded::json_line::within_one_line;
 use crate::gateway::problem::Problem;
-use crate::json_line::within_one_line;
 
 /// A client that accepts only events, as a standard `EventSource` does.
 pub(super) struct EventReader {

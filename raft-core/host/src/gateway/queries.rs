@@ -13,12 +13,12 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use crate::embedded::flags::duration;
 use crate::gateway::answered::Answered;
 use crate::gateway::canonical::canonical;
 use crate::gateway::exchange::{CHECK_INTERVAL, Exchange, too_many};
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::state::Gateway;
-use crate::settings::duration;
 
 /// Longest wait.
 const WAIT_MAX: Duration = Duration::from_mins(10);

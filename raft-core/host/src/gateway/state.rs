@@ -1,22 +1,20 @@
 //! What all requests share: the node, the tokens, the slots and the metrics.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use clap::ArgMatches;
 use raft_core::{Position, ReadLevel};
-use raft_core_metrics::{Page, SecondsGauge};
+use raft_core_metrics::Page;
 use raft_core_net::{Admission, Limits, descriptors};
-use raft_core_ops::backup::request::noted_backup;
 use raft_core_ops::http::listener::Slots;
 
+use crate::embedded::replica::Replica;
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::quotas::{Pool, Quotas};
 use crate::gateway::traffic::Traffic;
 use crate::gateway::watcher::Watcher;
-use crate::replica::Replica;
 use crate::settings::Settings;
 use crate::settings::switches::{ACCESS_LOG, MAX_WAITS};
 use crate::tokens::Tokens;
@@ -41,7 +39,6 @@ const DESCRIPTORS_PERCENT: usize = 50;
 
 pub(crate) struct Gateway {
     pub(crate) slots: Slots,
-    pub(crate) last_backup: SecondsGauge,
     pub(super) replica: Arc<Replica>,
     pub(super) tokens: Arc<Tokens>,
     feeds: Admission,
@@ -58,7 +55,6 @@ pub(crate) struct Gateway {
     pub(super) timeout: Duration,
     pub(super) is_dev: bool,
     pub(super) document: Bytes,
-    data_dir: PathBuf,
 }
 
 impl Gateway {
@@ -94,7 +90,6 @@ impl Gateway {
                 operations: None,
                 idle_timeout: IDLE_TIMEOUT,
             },
-            last_backup: SecondsGauge::default(),
             replica: Arc::clone(replica),
             tokens: Arc::clone(tokens),
             feeds: slots(settings.max_feeds, Duration::MAX),
@@ -106,9 +101,8 @@ impl Gateway {
             watcher: Watcher::new(replica.node.clone(), settings.request_timeout),
             traffic: Traffic::new(ACCESS_LOG.is_on(flags)),
             timeout: settings.request_timeout,
-            is_dev: settings.dev,
+            is_dev: settings.cluster.dev,
             document: document.into(),
-            data_dir: settings.node.data.path(),
         })
     }
 
@@ -156,8 +150,11 @@ impl Gateway {
 
     /// Returns the metrics of node and host in the text format of Prometheus.
     pub(super) fn metrics(&self) -> String {
-        let mut page = Page::new("host_");
-        self.traffic.write(&mut page);
+        self.replica.metrics(|page| self.write_metrics(page))
+    }
+
+    fn write_metrics(&self, page: &mut Page) {
+        self.traffic.write(page);
         let help = "Requests beyond a limit of their token.";
         page.metric("http_token_refusals_total", "", help, &self.quotas.refusals);
         let Slots { connections, requests, .. } = &self.slots;
@@ -171,12 +168,5 @@ impl Gateway {
             page.gauge(&format!("http_{name}"), "", &format!("Open HTTP {name}."), counts.taken);
             page.counter(&format!("http_{name}_refused_total"), "", &help, counts.refused);
         }
-        self.replica.backups.expose(&mut page);
-        let scheduled = self.last_backup.get().max(self.replica.backups.newest());
-        if let Some(newest) = noted_backup(&self.data_dir).max(scheduled) {
-            let help = "Time of this node's newest backup, since 1970.";
-            page.gauge("last_backup_timestamp_seconds", "", help, newest.as_secs());
-        }
-        self.replica.node.metrics() + &page.finish()
     }
 }

@@ -55,6 +55,36 @@ async fn a_client_that_first_sends_a_large_body_gets_the_refusal() {
 }
 
 #[tokio::test]
+async fn a_refusal_that_precedes_the_body_resets_no_http2_stream() {
+    const RESET: u8 = 3;
+    const PING: u8 = 6;
+    let site = Site::new("memory");
+    let _node = site.dev("").await;
+
+    // A body is awaited for only five seconds, so a slow machine may need another attempt.
+    until("a refusal without a reset", async || {
+        let mut stream = TcpStream::connect((site.ip, 18000)).unwrap();
+        // These are the preface, empty settings, and the head of `POST /`.
+        stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").unwrap();
+        stream.write_all(b"\0\0\x0e\x01\x04\0\0\0\x01\x83\x86\x84\x01\x09localhost").unwrap();
+        loop {
+            let mut head = [0; 9];
+            stream.read_exact(&mut head).unwrap();
+            let [_, high, low, kind, flags, .., id] = head;
+            stream.read_exact(&mut vec![0; u16::from_be_bytes([high, low]).into()]).unwrap();
+            match (kind, flags & 1, id) {
+                (RESET, ..) => return false,
+                (PING, 1, _) => return true,
+                // The response has ended, and a reset would precede the answer to a ping.
+                (_, 1, 1) => stream.write_all(b"\0\0\x08\x06\0\0\0\0\0any text").unwrap(),
+                _ => {}
+            }
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn refused_handshakes_leave_few_lines() {
     let site = Site::new("memory");
     let node = site.start(0, 1, "").ready().await;

@@ -6,14 +6,17 @@
 mod calls;
 mod clients;
 mod cluster;
+mod embedded;
 mod feed;
 mod fence;
+mod import;
 mod inspection;
 mod limits;
 mod low_disk;
 #[allow(dead_code, reason = "the tests of raft-core use the rest")]
 #[path = "../../../tests/shared/mounted.rs"]
 mod mounted;
+mod new_machines;
 mod program;
 mod quotas;
 mod recovery;
@@ -30,4 +33,17 @@ mod waiting;
 #[test]
 fn the_tutorial_shows_the_example() {
     assert!(include_str!("../../TUTORIAL.md").contains(include_str!("../../examples/seats.rs")));
+}
+
+#[test]
+fn the_guide_shows_the_ledger() {
+    let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/ledger/src");
+    let read = |name| std::fs::read_to_string(directory.join(name)).unwrap();
+    let source = ["store.rs", "main.rs", "web.rs"].map(read).concat();
+    let blocks =
+        Vec::from_iter(include_str!("../../EXISTING.md").split("```rust,ignore\n").skip(1));
+    assert_ne!(blocks.len(), 0);
+    for (code, _) in blocks.into_iter().map(|it| it.split_once("```").unwrap()) {
+        assert!(source.contains(code), "{code}");
+    }
 }

@@ -70,6 +70,9 @@ struct Flags {
     /// Form a cluster as raft-core 0.1.1 does.
     #[arg(long)]
     old_rules: bool,
+    /// Stands in for the flag of the host that the next one hides.
+    #[arg(long)]
+    stays_learner: bool,
     /// A flag whose name the host has taken in a later release.
     #[arg(long)]
     never_votes: Option<String>,
@@ -152,7 +155,7 @@ where
     host.flags::<Flags>()
         .configure(|builder, flags| match flags.snapshot_after {
             Some(entries) => builder.configure(|config| config.snapshot_after_entries = entries),
-            None => builder.keep_old_rules(flags.old_rules),
+            None => builder.keep_old_rules(flags.old_rules).never_votes(flags.stays_learner),
         })
         .routes(move |node, _| {
             Router::new().route("/add", add(node)).route("/who", get(who)).route("/hang", hang())

@@ -12,7 +12,8 @@ async fn a_flag_overrides_a_variable_which_overrides_the_file() {
     let mut site = Site::new("memory");
     fs::write(
         site.path("notes.toml"),
-        "\u{feff}motto = 'file'\r\ndata_dir = 'kept'\r\nmax-feeds = 9",
+        "\u{feff}motto = 'file'\r\ndata_dir = 'kept'\r\nmax-feeds = 9\n\
+         no-auth = true\ndev = false\nold-rules = false\ntable-buffer-bytes = '48MiB'",
     )
     .unwrap();
     for (variable, flags, expected) in
@@ -33,7 +34,11 @@ fn a_mistake_names_its_cause_and_creates_no_data() {
     site.variables = vec![("NOTES_BACKUP_DIRR", "backups")];
     fs::write(site.path("key.toml"), "data-dri = 'a'").unwrap();
     fs::write(site.path("value.toml"), "max-feeds = 'many'").unwrap();
+    fs::write(site.path("switch.toml"), "no-auth = true").unwrap();
     for (arguments, code, words) in [
+        ("serve --bootstrap-expect 1 --tokens tokens --config switch.toml", 2, "either"),
+        ("restore lost --bootstrap-expect 1 --no-auth --motto m --old-rules", 1, "lost"),
+        ("restore lost --bootstrap-expect 1 --never-votes sundays", 1, "lost"),
         ("", 2, "notes serve --dev"),
         ("serve --help", 0, "NOTES_MOTTO"),
         ("serve", 2, "--bootstrap-expect"),

@@ -18,10 +18,13 @@ async fn a_running_node_follows_its_tokens_and_certificates() {
     let hash = saved.split_whitespace().last().unwrap();
     refused(node.client.get(format!("{}/who", node.url)).bearer_auth(hash), 401, "as a hash").await;
     let next = site.ok("token add all --another --tokens tokens");
+    let (next, note) = next.split_once('\n').unwrap();
+    assert!(note.contains("commands,queries,changes,metrics"), "{note}");
     site.ok("token revoke all --older --tokens tokens");
     assert_eq!(feed.next().await.1["code"], "unauthorized");
     refused(node.get("/who"), 401, "does not know").await;
-    let with_next = || node.client.get(format!("{}/who", node.url)).bearer_auth(&next);
+    let with_next = || node.client.get(format!("{}/who", node.url)).bearer_auth(next);
+    ok(node.client.get(format!("{}/metrics", node.url)).bearer_auth(next)).await;
     assert_eq!(ok(with_next()).await, "all");
     site.ok("token revoke all --tokens tokens");
     until("no token is left", async || send(with_next()).await.0 == 401).await;

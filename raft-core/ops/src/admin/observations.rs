@@ -75,10 +75,10 @@ fn timers(node: &Node) -> Option<Check> {
     Some(Check { name: "timers".into(), is_met: false, detail })
 }
 
-fn log_time(node: &Node, Program { name, noun, .. }: Program) -> Option<Check> {
+fn log_time(node: &Node, Program { command, noun, .. }: Program) -> Option<Check> {
     let time = node.log_time().filter(LogTime::has_lasting_gap)?;
     let (side, remedy) = match time.gap_ms > 0 {
-        true => ("behind", format!("run `{name} accept-clock`")),
+        true => ("behind", format!("run `{command} accept-clock`")),
         false => ("ahead of", "lifetimes are right too, and only stored dates are ahead".into()),
     };
     let now = utc(time.now_unix_ms).to_rfc3339_opts(SecondsFormat::Millis, true);
@@ -89,9 +89,9 @@ fn log_time(node: &Node, Program { name, noun, .. }: Program) -> Option<Check> {
     Some(Check { name: "log-time".into(), is_met: false, detail })
 }
 
-fn certificate(node: &Node, Program { name, .. }: Program) -> Option<Check> {
+fn certificate(node: &Node, Program { command, .. }: Program) -> Option<Check> {
     node.certificate_expiry().filter(|until| *until <= Duration::from_millis(unix_ms()))?;
-    let detail = format!("it has expired, so new connections fail; run `{name} certs renew`");
+    let detail = format!("it has expired, so new connections fail; run `{command} certs renew`");
     Some(Check { name: "certificate".into(), is_met: false, detail })
 }
 
@@ -121,17 +121,17 @@ fn versions(node: &Node) -> Option<Check> {
     (!older.is_empty()).then(|| Check { name: "version".into(), is_met: false, detail })
 }
 
-fn fence(node: &Node, Program { name, noun, .. }: Program) -> Option<Check> {
+fn fence(node: &Node, Program { command, noun, .. }: Program) -> Option<Check> {
     let detail = format!(
         "{}. Usual causes are a changed `apply` and the order of a HashMap. The majority may be \
          wrong, so keep this data directory, and start the {noun} with an empty one. If a rollback \
-         is still possible, first end it with `{name} backup FILE --snapshot` at the leader",
+         is still possible, first end it with `{command} backup FILE --snapshot` at the leader",
         node.fence_reason()?
     );
     Some(Check { name: FENCE.into(), is_met: false, detail })
 }
 
-fn alarms(health: StorageHealth, Program { name, noun, .. }: Program) -> Vec<Check> {
+fn alarms(health: StorageHealth, Program { command, noun, .. }: Program) -> Vec<Check> {
     let mut raised = Vec::new();
     let mut raise = |name: &str, detail: &str| {
         raised.push(Check { name: name.into(), is_met: false, detail: detail.into() });
@@ -164,7 +164,7 @@ fn alarms(health: StorageHealth, Program { name, noun, .. }: Program) -> Vec<Che
     }
     if health.lacks_strict_mode {
         let detail = format!(
-            "they are not in strict mode, so keys may sort wrongly; run `{name} upgrade strict`"
+            "they are not in strict mode, so keys may sort wrongly; run `{command} upgrade strict`"
         );
         raise("tables", &detail);
     }

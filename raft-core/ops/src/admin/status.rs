@@ -10,8 +10,10 @@ use telegraph_proto::admin::{
 };
 use tokio::time::{Instant, timeout};
 
+use crate::admin::observations::hold;
 use crate::admin::rivals::{Neighbourhood, RIVAL, Rival, survey};
 use crate::clock::unix_ms;
+use crate::program::Program;
 
 /// Shortest time to wait for another node, which may be busy or farther than configured.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,6 +40,18 @@ pub fn checks(
         applied.detail += ". --no-fence overrides the fence";
     }
     [running, member, leader, applied]
+}
+
+/// Returns what keeps callers from a node that passes its [`checks`]. Only `/readyz` waits for it.
+pub fn wait_after_start(node: &Node, program: Program) -> Option<Check> {
+    let readiness = node.readiness();
+    if let Some(hold) = hold(node, program) {
+        return Some(hold);
+    }
+    if readiness.is_ready() || !readiness.has_started() {
+        return None;
+    }
+    Some(Check { name: "ready".into(), is_met: false, detail: readiness.reasons().join("; ") })
 }
 
 /// Returns the part of the status that every service has.

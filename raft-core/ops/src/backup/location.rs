@@ -43,7 +43,7 @@ pub(crate) fn is_backup(path: &Path) -> bool {
 
 /// Returns why no cluster may form, given whether a `location` of this `kind` has backups.
 pub(super) fn veto(
-    Program { name, noun, .. }: Program,
+    Program { command, noun, .. }: Program,
     kind: &str,
     location: &Path,
     has_backups: Result<bool, String>,
@@ -54,8 +54,8 @@ pub(super) fn veto(
         Ok(true) => Some(format!(
             "{shown} holds backups, so no new, empty cluster is formed (--wait-for-restore). If \
              the data still exists, mount it or start the {noun}s that have it. If it is lost, \
-             choose a backup with `{name} backups {shown}`, stop one waiting {noun}, empty its \
-             data directory, and run `{name} restore FILE` there. To begin without the old data, \
+             choose a backup with `{command} backups {shown}`, stop one waiting {noun}, empty its \
+             data directory, and run `{command} restore FILE` there. To begin without the old data, \
              move the backups away"
         )),
         Err(error) => Some(format!(

@@ -1,6 +1,7 @@
 //! Results of commands, on standard output. A reader that goes away (`| head`) is not an error.
 
 use std::io::{self, Write as _};
+use std::process::ExitCode;
 
 use serde_json::{Value, json};
 use telegraph_proto::admin::{ChangeReply, Check, ClusterStatus, Member, Quorum};
@@ -21,6 +22,11 @@ pub fn warning(text: &str) {
 /// Prints a result for scripts or for people.
 pub fn result(as_json: bool, json: &Value, text: &str) {
     if as_json { line(&json.to_string()) } else { line(text) }
+}
+
+/// Returns the exit code of `status` and `health` once the node has answered.
+pub fn readiness_code(is_ready: bool) -> ExitCode {
+    ExitCode::from(if is_ready { 0 } else { 3 })
 }
 
 /// Prints rows in columns.

@@ -5,13 +5,17 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use serde_json::json;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_proto::admin::change_request::Change;
 use telegraph_proto::admin::{ChangeReply, ChangeRequest, Replacement};
 
+use crate::admin::departure::obstacle_to_restart;
 use crate::admin::overview::spare;
 use crate::cli::confirmation::IgnoredYes;
-use crate::cli::output::{change_as_json, line, print_change, print_members};
+use crate::cli::output::{
+    change_as_json, line, print_change, print_members, readiness_code, result,
+};
 use crate::commands::particulars::{Particulars, Target};
 
 #[derive(Debug, Subcommand)]
@@ -45,6 +49,15 @@ pub enum MemberCommand<T: Target> {
         #[command(flatten)]
         _yes: IgnoredYes,
     },
+    /// Exit with 0 if the quorum can spare these members, and with 3 if not: all at once if they
+    /// are a minority, and otherwise each in turn. One or two voters pass when all are ready.
+    CanRestart {
+        /// Names or ids of the members.
+        #[arg(value_name = "MEMBER", required = true)]
+        members: Vec<String>,
+        #[command(flatten)]
+        target: T,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -76,6 +89,14 @@ impl<T: Target> MemberCommand<T> {
                 how.make(of, Change::Replace(Replacement { old, new })).await
             }
             Self::Remove { member, how, .. } => how.make(of, Change::Remove(member)).await,
+            Self::CanRestart { members, target } => {
+                let cluster = target.node(of.program, Duration::ZERO)?.cluster().await?;
+                let obstacle = obstacle_to_restart(&cluster, &members);
+                let json = json!({ "can_restart": obstacle.is_none(), "obstacle": obstacle });
+                let text = obstacle.as_ref().map_or("yes".into(), |why| format!("no: {why}"));
+                result(target.wants_json(), &json, &text);
+                Ok(readiness_code(obstacle.is_none()))
+            }
         }
     }
 }

@@ -41,7 +41,7 @@ pub(super) fn examine(
     findings
 }
 
-fn certificate(Program { name, noun, .. }: Program, node: &Config) -> Finding {
+fn certificate(Program { command, noun, .. }: Program, node: &Config) -> Finding {
     let Some(tls) = &node.tls else { return Doubtful("there is none".into()) };
     match certificate_expiry(tls) {
         Err(error) => Wrong(error.to_string()),
@@ -51,7 +51,7 @@ fn certificate(Program { name, noun, .. }: Program, node: &Config) -> Finding {
             let left = format!("valid for {days} more days");
             match days {
                 0..RENEW_DAYS => Doubtful(format!(
-                    "{left}. Run `{name} certs renew` where the CA's key is, and copy the new \
+                    "{left}. Run `{command} certs renew` where the CA's key is, and copy the new \
                      certificate and its key to each {noun}"
                 )),
                 _ => Fine(left),

@@ -1,5 +1,6 @@
 //! The operator's commands, from the same tables for the manager and for a hosted service.
 
+mod command_lines;
 mod commands;
 mod lost_volumes;
 mod offsite;

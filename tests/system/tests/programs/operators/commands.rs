@@ -1,6 +1,6 @@
 //! Both programs answer alike, ask alike, and say what they did.
 
-use telegraph_test_support::{Terminal, eventually, shown};
+use telegraph_test_support::{Terminal, clean_command, eventually, shown};
 
 use crate::operators::site::{Kind, with_both};
 
@@ -27,6 +27,7 @@ fn the_common_commands_answer_alike() {
             ("member remove nobody", 1, "no member"),
             ("member remove n1 --timeout soon", 2, "15s"),
             ("member remove n1 --dry-run", 0, "Nothing was changed"),
+            ("member can-restart n1", 0, "yes"),
             ("transfer n0", 0, "n0 leads"),
             ("log-level loud", 1, "not a log filter"),
             ("log-level raft_core=debug", 0, "warn,raft_core=debug"),
@@ -42,7 +43,7 @@ fn the_common_commands_answer_alike() {
             (&format!("restore certs {flags}"), 1, "is a directory"),
             (&format!("restore a.backup {}", site.flags(2, 1)), 1, "nothing was restored"),
             (&format!("recover {flags} --accept-loss"), 1, "are running at"),
-            (&format!("serve {flags} --wait-for-restore true"), 2, "needs --backup-dir"),
+            (&format!("serve {flags} --wait-for-restore"), 2, "needs --backup-dir"),
             ("log-level debug", 0, "debug"),
             ("member remove n1", 0, "n1 is removed"),
         ] {
@@ -158,5 +159,29 @@ fn a_gap_in_log_time_is_shown_and_its_acceptance_is_reported() {
         site.ends(&format!("doctor {flags}"), 0, "look   log-time");
         assert_eq!(site.objects("accept-clock --yes")[0]["accepted"], true);
         assert!(!site.ends("status", 0, "").contains("accept-clock"));
+    });
+}
+
+#[test]
+#[ignore = "needs curl: .ci/run tool-tests"]
+fn curl_sees_a_refusal_that_precedes_its_body() {
+    with_both(|site| {
+        let _node = site.serve(0, &site.alone(0, 1));
+        site.comes_to("health", 0, "");
+        std::fs::write(site.path("body"), vec![b' '; 2 << 20]).unwrap();
+        let route = site.either("login", "v1/commands");
+        for (route, status) in [(route, "413"), ("nowhere", "404")].repeat(5) {
+            let mut curl = clean_command("curl");
+            curl.args(
+                "-qsS --http2 --cacert certs/ca.pem -w %{http_code} -o out --json @body".split(' '),
+            );
+            curl.arg(format!("https://{}/{route}", site.rest[0])).current_dir(site.path(""));
+            let output = curl.output().unwrap();
+            assert!(
+                output.status.success() && output.stdout == status.as_bytes(),
+                "{}",
+                shown(&output)
+            );
+        }
     });
 }

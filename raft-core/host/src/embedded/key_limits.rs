@@ -11,8 +11,7 @@ use raft_core_ops::admin::status::describe_all;
 use telegraph_proto::admin::KeyFlags;
 use tokio::time::sleep;
 
-use crate::replica::Replica;
-use crate::settings::Settings;
+use crate::embedded::replica::Replica;
 
 /// Time for one attempt, and the longest pause between two.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,12 +21,6 @@ const FIRST_PAUSE: Duration = Duration::from_millis(250);
 
 /// What keys have at best with the default limits.
 const DEFAULTS: KeyFlags = KeyFlags { keys: 131_072, ttl_seconds: 24 * 3600 };
-
-pub(crate) fn flags(settings: &Settings) -> Option<KeyFlags> {
-    let ttl = settings.idempotency_ttl.unwrap_or(Duration::from_hours(1));
-    let ttl_seconds = ttl.as_secs() + u64::from(ttl.subsec_nanos() > 0);
-    Some(KeyFlags { keys: settings.idempotency_keys?, ttl_seconds })
-}
 
 /// Runs until the node stops.
 pub(crate) async fn apply_flags(replica: Arc<Replica>) {
@@ -52,7 +45,11 @@ async fn insist(replica: &Replica, wanted: KeyFlags) {
     while let Err(error) = Box::pin(attempt(replica, wanted)).await {
         let error = error.to_string();
         if reported.replace(error.clone()).as_ref() != Some(&error) {
-            tracing::warn!(error, "the limits of idempotency keys are not set yet; retrying");
+            tracing::warn!(
+                target: "raft_core_host::key_limits",
+                error,
+                "the limits of idempotency keys are not set yet; retrying"
+            );
         }
         sleep(pause).await;
         pause = TIMEOUT.min(pause * 2);

@@ -9,11 +9,11 @@ use serde_json::json;
 use telegraph_proto::admin::FinishUpgradeRequest;
 use telegraph_proto::admin::upgrade_service_client::UpgradeServiceClient;
 
-use crate::admin::SORT_TIMEOUT;
-use crate::cli::particulars::TargetArgs;
+use crate::embedded::admin::SORT_TIMEOUT;
+use crate::embedded::particulars::TargetArgs;
 
 #[derive(Subcommand)]
-pub(super) enum UpgradeCommand {
+pub(crate) enum UpgradeCommand {
     /// Let idempotency keys outlast outages, and refuse other requests under them. All nodes must
     /// run, and none can return to a raft-core before 0.1.2.
     Finish(Step),
@@ -23,7 +23,7 @@ pub(super) enum UpgradeCommand {
 }
 
 #[derive(Args)]
-pub(super) struct Step {
+pub(crate) struct Step {
     #[command(flatten)]
     confirmation: Confirmation,
     #[command(flatten)]

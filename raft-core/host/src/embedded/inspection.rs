@@ -18,8 +18,7 @@ use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
-use crate::json_line;
-use crate::service::Service;
+use crate::embedded::json_line;
 
 /// Size of a chunk of the output, in bytes.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -39,16 +38,6 @@ pub(crate) type Lines = BoxStream<'static, Result<JsonChunk, Status>>;
 pub(crate) type Inspector = Arc<dyn Fn(Subject) -> Lines + Send + Sync>;
 
 struct Pipe(mpsc::Sender<JsonChunk>);
-
-pub(crate) fn inspector<S: Service>(node: S::Node) -> Inspector {
-    Arc::new(move |subject| {
-        let node = node.clone();
-        lines_of(move |to| match subject {
-            Subject::Log { after } => write_log(&*node, after, to),
-            Subject::State { table } => S::dump(&node, table.as_deref(), to),
-        })
-    })
-}
 
 /// Returns the commands of a backup as they were proposed, without running `apply`.
 pub(crate) fn proposals<P: Protocol>(mut backup: BackupContents, after: Option<Position>) -> Lines {
@@ -71,7 +60,7 @@ pub(crate) fn proposals<P: Protocol>(mut backup: BackupContents, after: Option<P
 }
 
 /// Writes the commands that the node has applied by now.
-fn write_log<P: Protocol>(
+pub(crate) fn write_log<P: Protocol>(
     handle: &Handle<P>,
     after: Option<Position>,
     to: &mut dyn Write,
@@ -107,7 +96,9 @@ fn unreadable(position: Position, error: impl ToString) -> String {
 }
 
 /// Runs `write` on a blocking thread, no faster than its output is taken.
-fn lines_of(write: impl FnOnce(&mut dyn Write) -> anyhow::Result<()> + Send + 'static) -> Lines {
+pub(crate) fn lines_of(
+    write: impl FnOnce(&mut dyn Write) -> anyhow::Result<()> + Send + 'static,
+) -> Lines {
     let (sender, mut chunks) = mpsc::channel(1);
     let writing = spawn_blocking(move || {
         let mut to = BufWriter::with_capacity(CHUNK_BYTES, Pipe(sender));

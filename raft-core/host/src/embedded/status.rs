@@ -1,16 +1,17 @@
-//! `status` and `health`, in the host's format.
+//! `status` and `health`.
 
 use std::process::ExitCode;
 
 use raft_core_ops::admin::membership::name;
 use raft_core_ops::admin::observations::HOLD;
 use raft_core_ops::admin::overview::{behind, is_ready, problems, role, voters};
-use raft_core_ops::cli::output::{self, check_line, line, member_as_json, quorum_as_json};
-use raft_core_ops::commands::readiness_code;
+use raft_core_ops::cli::output::{
+    self, check_line, line, member_as_json, quorum_as_json, readiness_code,
+};
 use serde_json::json;
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus};
 
-use crate::replica::readiness;
+use crate::embedded::replica::readiness;
 
 pub(super) fn print_health(status: &ManagerStatus, only_live: bool, as_json: bool) -> ExitCode {
     let ready = readiness(&status.checks);

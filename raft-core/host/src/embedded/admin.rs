@@ -1,7 +1,7 @@
 //! The gRPC service for an operator's commands. The owner of the data directory calls it at the
 //! socket there, and nodes call each other for their status and to reach the leader.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use raft_core::error::{StrictModeError, UpgradeError};
@@ -30,9 +30,8 @@ use telegraph_proto::admin::{
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
-use crate::inspection::{Inspector, Lines, Subject};
-use crate::logging;
-use crate::replica::Replica;
+use crate::embedded::inspection::{Inspector, Lines, Subject};
+use crate::embedded::replica::Replica;
 
 /// Time in which a quorum should answer, also across an election.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,19 +41,30 @@ pub(crate) const SORT_TIMEOUT: Duration = Duration::from_mins(1);
 
 type Answer<T> = Result<Response<T>, Status>;
 
+/// Replaces the log filter if one is given, and returns the one in force.
+pub(crate) type SetLogFilter = fn(Option<&str>) -> anyhow::Result<String>;
+
 #[derive(Clone)]
 pub(crate) struct Admin {
     program: Program,
     neighbourhood: Neighbourhood,
-    /// Empty until the node has started, which needs this service first.
-    replica: Arc<OnceLock<Arc<Replica>>>,
+    /// Empty until the node has started, which needs this service first. The node owns the
+    /// service, so a strong reference would keep it alive for ever.
+    replica: Arc<OnceLock<Weak<Replica>>>,
+    set_log_filter: SetLogFilter,
     is_for_owner: bool,
 }
 
 impl Admin {
-    pub(crate) fn new(program: Program, config: &Config) -> Admin {
+    pub(crate) fn new(program: Program, config: &Config, set_log_filter: SetLogFilter) -> Admin {
         let neighbourhood = Neighbourhood::of(config);
-        Admin { program, neighbourhood, replica: Arc::default(), is_for_owner: false }
+        Admin {
+            program,
+            neighbourhood,
+            replica: Arc::default(),
+            set_log_filter,
+            is_for_owner: false,
+        }
     }
 
     pub(crate) fn for_nodes(&self) -> Routes {
@@ -63,7 +73,7 @@ impl Admin {
 
     /// Connects both services with the started node, and returns the one for the socket.
     pub(crate) fn for_owner_of(self, replica: &Arc<Replica>, inspector: Inspector) -> Routes {
-        self.replica.get_or_init(|| Arc::clone(replica));
+        self.replica.get_or_init(|| Arc::downgrade(replica));
         let owner = Admin { is_for_owner: true, ..self };
         let backups = BackupStreamServiceServer::new(owner.clone());
         let inspection = Inspection { node: replica.node.clone(), inspector };
@@ -76,10 +86,11 @@ impl Admin {
     }
 
     /// Admits the owner, and the member that `caller` names.
-    fn admit(&self, caller: Option<&Caller>) -> Result<&Replica, Status> {
+    fn admit(&self, caller: Option<&Caller>) -> Result<Arc<Replica>, Status> {
         let replica = self
             .replica
             .get()
+            .and_then(Weak::upgrade)
             .ok_or_else(|| Status::unavailable("the node is starting; try again shortly"))?;
         let (node, cluster) = (&replica.node, replica.node.cluster_id());
         let caller = caller.filter(|caller| caller.cluster_id == cluster.as_bytes());
@@ -120,7 +131,12 @@ impl AdminService for Admin {
         }
         if let Some(change) = request.change.as_ref().filter(|_| !request.dry_run) {
             let (command, subject) = membership::describe(change);
-            tracing::info!(command, subject, "an operator requests a change");
+            tracing::info!(
+                target: "raft_core_host::admin",
+                command,
+                subject,
+                "an operator requests a change"
+            );
         }
         membership::change_anywhere(node, self.program, request).await.map(Response::new)
     }
@@ -154,7 +170,7 @@ impl AdminService for Admin {
 
     async fn set_log_filter(&self, request: Request<LogFilter>) -> Answer<LogFilter> {
         self.admit(None)?;
-        let filter = logging::set_filter(request.get_ref().filter.as_deref()).map_err(refused)?;
+        let filter = (self.set_log_filter)(request.get_ref().filter.as_deref()).map_err(refused)?;
         Ok(Response::new(LogFilter { filter: Some(filter) }))
     }
 

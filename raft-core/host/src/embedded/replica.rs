@@ -1,19 +1,27 @@
 //! The running node, and how far its stop has come.
 
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::Node;
 use raft_core::membership::Role;
+use raft_core_metrics::{Page, SecondsGauge};
 use raft_core_ops::admin::{observations, status};
 use raft_core_ops::backup::plan::BackupPlan;
+use raft_core_ops::backup::request::noted_backup;
 use raft_core_ops::program::Program;
 use telegraph_proto::admin::{Check, KeyFlags, ManagerStatus};
 use tokio_util::sync::CancellationToken;
 
+use crate::embedded::flags::ClusterFlags;
+
 pub(crate) struct Replica {
     pub(crate) node: Node,
     pub(crate) program: Program,
+    pub(crate) data_dir: PathBuf,
     pub(crate) backups: BackupPlan,
+    pub(crate) last_backup: SecondsGauge,
     /// The limits of idempotency keys that this node's flags ask for.
     pub(crate) key_flags: Option<KeyFlags>,
     /// Tells the others that this node stops as soon as they can do without it.
@@ -26,17 +34,33 @@ impl Replica {
     pub(crate) fn new(
         node: Node,
         program: Program,
-        key_flags: Option<KeyFlags>,
+        flags: &ClusterFlags,
         backups: BackupPlan,
-    ) -> Replica {
-        Replica {
+    ) -> Arc<Replica> {
+        Arc::new(Replica {
             node,
             program,
+            data_dir: flags.node.data.path(),
             backups,
-            key_flags,
+            last_backup: SecondsGauge::default(),
+            key_flags: flags.key_flags(),
             stop_requested: false.into(),
             stopping: CancellationToken::new(),
+        })
+    }
+
+    /// Returns the metrics of the node and its backups, followed by the program's own.
+    pub(crate) fn metrics(&self, add_own: impl FnOnce(&mut Page)) -> String {
+        let mut page = Page::new("host_");
+        self.backups.expose(&mut page);
+        let scheduled = self.last_backup.get().max(self.backups.newest());
+        if let Some(newest) = noted_backup(&self.data_dir).max(scheduled) {
+            let help = "Time of this node's newest backup, since 1970.";
+            page.gauge("last_backup_timestamp_seconds", "", help, newest.as_secs());
         }
+
+        add_own(&mut page);
+        self.node.metrics() + &page.finish()
     }
 
     pub(crate) fn describe(&self) -> ManagerStatus {
@@ -88,7 +112,7 @@ impl Replica {
         let detail = format!(
             "an outage can still let an idempotency key expire. Once all nodes are upgraded for \
              good, run `{} upgrade finish`",
-            self.program.name
+            self.program.command
         );
         let check = Check { name: "upgrade".into(), is_met: false, detail };
         (knows && !self.node.is_upgrade_finished()).then_some(check)

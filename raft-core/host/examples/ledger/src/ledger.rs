@@ -1,0 +1,48 @@
+//! The tables and rules of the ledger. Replication changes nothing here.
+
+use std::path::Path;
+
+use rusqlite::{Connection, Result};
+use serde::{Deserialize, Serialize};
+
+#[derive(Serialize, Deserialize)]
+pub struct Posting {
+    /// The caller's name for this posting.
+    pub reference: String,
+    pub account: String,
+    pub amount: i32,
+}
+
+#[derive(Serialize, Deserialize)]
+pub enum Outcome {
+    Balance(i64),
+    Overdrawn,
+}
+
+pub fn open(path: &Path) -> Result<Connection> {
+    let db = Connection::open(path)?;
+    db.execute_batch(
+        "CREATE TABLE IF NOT EXISTS postings (reference TEXT, account TEXT, amount INTEGER);
+         CREATE INDEX IF NOT EXISTS by_account ON postings (account, amount);",
+    )?;
+    Ok(db)
+}
+
+pub fn post(db: &Connection, posting: &Posting) -> Result<Outcome> {
+    let after = balance(db, &posting.account)? + i64::from(posting.amount);
+    if after < 0 {
+        return Ok(Outcome::Overdrawn);
+    }
+    insert(db, posting)?;
+    Ok(Outcome::Balance(after))
+}
+
+pub fn balance(db: &Connection, account: &str) -> Result<i64> {
+    let sum = "SELECT coalesce(sum(amount), 0) FROM postings WHERE account = ?";
+    db.prepare_cached(sum)?.query_row([account], |row| row.get(0))
+}
+
+pub fn insert(db: &Connection, posting: &Posting) -> Result<()> {
+    let row = (&posting.reference, &posting.account, posting.amount);
+    db.prepare_cached("INSERT INTO postings VALUES (?, ?, ?)")?.execute(row).map(drop)
+}

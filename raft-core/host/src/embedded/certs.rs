@@ -1,0 +1,55 @@
+//! `certs`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use raft_core_ops::certs::Files;
+use raft_core_ops::cli::confirmation::IgnoredYes;
+use raft_core_ops::commands::certs::{print_recipients, renew, rotate};
+use raft_core_ops::program::Program;
+
+#[derive(Subcommand)]
+pub(crate) enum CertsCommand {
+    /// Create a private CA and the certificate that all nodes share. No file is overwritten.
+    Init(Issue),
+    /// Replace the nodes' certificate. It keeps its names, and gains those of --host.
+    Renew(Issue),
+    /// Replace the CA in three steps. Each call takes the next one.
+    Rotate {
+        #[command(flatten)]
+        files: Directory,
+        #[command(flatten)]
+        _yes: IgnoredYes,
+    },
+}
+
+#[derive(Args)]
+pub(crate) struct Directory {
+    /// Directory of ca.pem, ca.key, node.pem and node.key.
+    #[arg(long, value_name = "CERTS", default_value = "certs")]
+    dir: PathBuf,
+}
+
+#[derive(Args)]
+pub(crate) struct Issue {
+    #[command(flatten)]
+    files: Directory,
+    /// Host names or IP addresses that callers use, besides localhost and the program's name.
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    host: Vec<String>,
+}
+
+impl CertsCommand {
+    pub(super) fn run(self, program: Program) -> anyhow::Result<()> {
+        match self {
+            Self::Init(Issue { files, host }) => {
+                let files = Files::of(program, &files.dir);
+                Ok(files.initialise(&host).map(|()| print_recipients(&files))?)
+            }
+            Self::Renew(Issue { files, host }) => renew(&Files::of(program, &files.dir), &host),
+            Self::Rotate { files, .. } => {
+                rotate(&Files::of(program, &files.dir), "Give it to all clients too.")
+            }
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Prints the lines of `log` and `dump`.
+
+use std::io::{ErrorKind, Write as _, stdout};
+use std::path::Path;
+
+use anyhow::{Context as _, bail};
+use futures_util::StreamExt as _;
+use raft_core::offline::backup::verify_backup;
+use raft_core::offline::contents::BackupContents;
+use raft_core_ops::admin::query::{ANSWER_TIMEOUT, LocalNode, refusal};
+use raft_core_ops::backup::catalogue::{Content, ReadContent};
+use raft_core_ops::cli::output::warning;
+use raft_core_ops::program::Program;
+use telegraph_proto::admin::inspection_service_client::InspectionServiceClient;
+use telegraph_proto::admin::{ReadLogRequest, ReadStateRequest};
+use tokio::task::spawn_blocking;
+
+use crate::embedded::flags::DataDir;
+use crate::embedded::inspection::{Lines, Subject};
+
+pub(crate) async fn show_running(
+    program: Program,
+    data: &DataDir,
+    subject: Subject,
+) -> anyhow::Result<()> {
+    let node = LocalNode { program, data_dir: data.path(), limit: ANSWER_TIMEOUT };
+    let lines = node.call(async |to| {
+        let mut node = InspectionServiceClient::new(to);
+        match subject {
+            Subject::State { table } => node.read_state(ReadStateRequest { table }).await,
+            Subject::Log { after } => {
+                node.read_log(ReadLogRequest { after: after.map(|it| it.to_string()) }).await
+            }
+        }
+    });
+    print(program, lines.await?.boxed()).await
+}
+
+pub(crate) fn warn_if_only_image(file: &Path) {
+    if verify_backup(file).is_ok_and(|backup| backup.entries == 0) {
+        warning("this backup has a state and no commands; `backup --with-log` includes them");
+    }
+}
+
+pub(crate) fn check_types(content: ReadContent, file: &Path) -> anyhow::Result<()> {
+    match content(BackupContents::open(file)?)? {
+        Content::Foreign(why) => bail!("cannot read {}: {why}", file.display()),
+        _ => Ok(()),
+    }
+}
+
+pub(crate) async fn print(program: Program, mut lines: Lines) -> anyhow::Result<()> {
+    while let Some(chunk) = lines.next().await {
+        let text = chunk.map_err(|status| refusal(program, &status))?.text;
+        match spawn_blocking(move || stdout().write_all(&text)).await? {
+            // The reader has seen enough, as with `| head`.
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => break,
+            written => written.context("failed to write to standard output")?,
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,253 @@
+//! The embedder's way to start a node, and to run the operator's commands.
+
+use std::ffi::OsString;
+use std::fmt;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use anyhow::bail;
+use clap::{ArgMatches, Command, FromArgMatches, Parser, Subcommand};
+use raft_core::command::{Handle, Protocol};
+use raft_core::error::StartError;
+use raft_core::offline::contents::BackupContents;
+use raft_core::{Node, NodeBuilder, Position};
+use raft_core_ops::backup::catalogue::{Content, ReadContent};
+use raft_core_ops::program::Program;
+
+use crate::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
+use crate::embedded::error::{Error, report};
+use crate::embedded::flags::{ClusterFlags, DataDir};
+use crate::embedded::inspection::{Inspector, Lines, Subject, lines_of, proposals, write_log};
+use crate::embedded::launch::{Launch, Started};
+use crate::embedded::listing::{check_types, print, show_running, warn_if_only_image};
+use crate::embedded::particulars::{self, content_of};
+use crate::embedded::running::Running;
+use crate::embedded::settings::{Settings, all_flags, is_setting};
+use crate::embedded::sources::{Defaults, Sources, warn_of_typos};
+
+const UNTYPED: &str = "this program cannot print its commands, because it does not call \
+                       `Operator::with_protocol`";
+
+/// Starts the node of a program that has its own `main`, and runs the operator's commands for it.
+/// It installs no runtime, subscriber, signal handler or HTTP port.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Operator {
+    program: Program,
+    content: ReadContent,
+    log_of_node: fn(Node, Option<Position>) -> Lines,
+    log_of_backup: fn(BackupContents, Option<Position>) -> Lines,
+}
+
+/// The operator's commands, as a clap subcommand: `status`, `doctor`, `member`, `backup`,
+/// `restore`, `certs` and others. Later releases add more, so give them a subcommand of their own.
+pub struct OperatorCommand(Box<Choice>);
+
+#[derive(Subcommand)]
+enum Choice {
+    #[command(flatten)]
+    Common(CommonCommand<ClusterFlags>),
+    /// Print the applied commands, as lines of JSON.
+    Log {
+        /// Begin after this position, such as T2-I434.
+        #[arg(long, value_name = "POSITION")]
+        after: Option<Position>,
+        /// Read this backup file instead of the running node.
+        #[arg(long, value_name = "BACKUP_FILE", requires = "proposed")]
+        backup: Option<PathBuf>,
+        /// Do not apply the backup. There are no replies then, and a command appears again for each
+        /// retry.
+        #[arg(long, requires = "backup")]
+        proposed: bool,
+        #[command(flatten)]
+        data: DataDir,
+    },
+}
+
+impl Operator {
+    /// Takes the name of the program: lower-case letters, digits and dashes. It prefixes the
+    /// environment variables and the backups, and the certificates contain it, so do not change it
+    /// in a later release.
+    pub fn new(name: &'static str) -> Operator {
+        Operator {
+            program: particulars::program(name),
+            content: Content::of_any_service,
+            log_of_node: |_, _| lines_of(|_| bail!(UNTYPED)),
+            log_of_backup: |_, _| lines_of(|_| bail!(UNTYPED)),
+        }
+    }
+
+    /// Sets the words that precede an operator's command, such as `ledger cluster`, for the advice
+    /// in messages. The default is the program's name.
+    pub fn invoked_as(mut self, command: &'static str) -> Operator {
+        self.program.command = command;
+        self
+    }
+
+    /// Names the types of the service, so that `log` can print its commands. With a state in memory
+    /// or on tables, `backups` and `restore` then also mark a backup that has other types.
+    pub fn with_protocol<P: Protocol>(self) -> Operator {
+        Operator {
+            content: |backup| content_of(backup, P::stored_types()),
+            log_of_node: |node, after| {
+                lines_of(move |to| write_log(&Handle::<P>::new(node), after, to))
+            },
+            log_of_backup: proposals::<P>,
+            ..self
+        }
+    }
+
+    /// Starts a node, which then forms or joins its cluster in the background. `start` gets the
+    /// configured builder, and starts your state machine with it. It may tune the builder, but must
+    /// leave its directory, addresses and gRPC services as they are.
+    ///
+    /// # Errors
+    /// If the settings are wrong, before any data is changed, and if `start` fails.
+    pub async fn start<N: AsRef<Node>, F: Future<Output = Result<N, StartError>>>(
+        &self,
+        settings: Settings,
+        start: impl FnOnce(NodeBuilder) -> F,
+    ) -> Result<Running<N>, Error> {
+        let given = settings.parsed().map_err(Error)?;
+        let launch = Launch::new(self.program, &given.flags, &given.switches);
+        let launch = launch.map_err(|wrong| Error(wrong.into()))?;
+
+        let starting = launch.start(|builder| async move {
+            let own = start(builder).await?;
+            let node = own.as_ref().clone();
+            Ok(Started { inspector: self.inspector(node.clone()), node, own })
+        });
+        let (life, node) = Box::pin(starting).await.map_err(Error)?;
+        Ok(Running { node, life: Arc::new(life) })
+    }
+
+    /// Works like [`Parser::parse`], with two additions. Each setting can also come from a variable,
+    /// such as `LEDGER_DATA_DIR`. And `doctor`, `restore` and `recover` ignore your own flags beside
+    /// the [`Settings`], so that an operator can copy the whole line of a node.
+    #[must_use]
+    pub fn parse<T: Parser>(&self) -> T {
+        let settings = all_flags();
+        warn_of_typos(self.program.name, &settings);
+        let sources = Sources {
+            program: Some(self.program.name),
+            settings: &settings,
+            defaults: &Defaults::new(),
+        };
+
+        let serve = find_serve(&T::command()).cloned().unwrap_or_default();
+        let mut command = complete(T::command(), &serve, &sources);
+        let parsed = T::from_arg_matches(&command.get_matches_mut());
+        parsed.unwrap_or_else(|error| error.format(&mut command).exit())
+    }
+
+    /// Runs a command, prints its result or failure, and returns the exit code: 0 done; 1 failed;
+    /// 2 wrong usage or settings; 3 not ready; 69 no node answers. It may block, so run it in a
+    /// process that does no other work.
+    pub async fn run(&self, command: OperatorCommand) -> ExitCode {
+        let ended = Box::pin(self.dispatch(*command.0)).await;
+        ended.unwrap_or_else(|error| report(self.program.name, &error))
+    }
+
+    /// Works like [`run`](Operator::run) for a program that builds its settings in code. It parses
+    /// arguments such as `["restore", "ledger.backup"]`, whose flags override the settings.
+    pub async fn run_with(
+        &self,
+        settings: &Settings,
+        arguments: impl IntoIterator<Item: Into<OsString>>,
+    ) -> ExitCode {
+        let parse = || {
+            let all = OperatorCommand::augment_subcommands(Command::new(self.program.name));
+            let all =
+                all.no_binary_name(true).subcommand_required(true).arg_required_else_help(true);
+            let line = arguments.into_iter().map(Into::<OsString>::into);
+            let found = settings.as_defaults_of(all)?.try_get_matches_from(line)?;
+            anyhow::Ok(OperatorCommand::from_arg_matches(&found)?)
+        };
+        match parse() {
+            Ok(command) => self.run(command).await,
+            Err(error) => report(self.program.name, &error),
+        }
+    }
+
+    async fn dispatch(&self, command: Choice) -> anyhow::Result<ExitCode> {
+        match command {
+            Choice::Common(command) => {
+                return command.run(&particulars::of(self.program, self.content)).await;
+            }
+            Choice::Log { after, backup: None, data, .. } => {
+                show_running(self.program, &data, Subject::Log { after }).await?;
+            }
+            Choice::Log { after, backup: Some(file), .. } => {
+                warn_if_only_image(&file);
+                check_types(self.content, &file)?;
+                print(self.program, (self.log_of_backup)(BackupContents::open(&file)?, after))
+                    .await?;
+            }
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+
+    fn inspector(&self, node: Node) -> Inspector {
+        let log_of_node = self.log_of_node;
+        Arc::new(move |subject| match subject {
+            Subject::Log { after } => log_of_node(node.clone(), after),
+            Subject::State { .. } => lines_of(|_| bail!("this program cannot print its state")),
+        })
+    }
+}
+
+/// Finds the application's command that has the settings.
+fn find_serve(command: &Command) -> Option<&Command> {
+    if command.get_arguments().any(is_setting) {
+        return Some(command);
+    }
+    command.get_subcommands().find_map(find_serve)
+}
+
+/// Makes the additions of [`Operator::parse`], and leaves the application's flags as they are.
+fn complete(command: Command, serve: &Command, sources: &Sources<'_>) -> Command {
+    let has_ours = WITH_SETTINGS.iter().all(|name| command.find_subcommand(name).is_some());
+    let command =
+        command.mut_args(|flag| if is_setting(&flag) { sources.add_to(flag) } else { flag });
+
+    command.mut_subcommands(|mut below| {
+        if !has_ours || !Choice::has_subcommand(below.get_name()) {
+            return complete(below, serve, sources);
+        }
+        if WITH_SETTINGS.contains(&below.get_name()) {
+            below = ignoring_flags_of(serve, below);
+        }
+        sources.add_to_all(below)
+    })
+}
+
+impl Subcommand for OperatorCommand {
+    fn augment_subcommands(command: Command) -> Command {
+        Choice::augment_subcommands(command)
+    }
+
+    fn augment_subcommands_for_update(command: Command) -> Command {
+        Choice::augment_subcommands_for_update(command)
+    }
+
+    fn has_subcommand(name: &str) -> bool {
+        Choice::has_subcommand(name)
+    }
+}
+
+impl FromArgMatches for OperatorCommand {
+    fn from_arg_matches(all: &ArgMatches) -> Result<OperatorCommand, clap::Error> {
+        Box::from_arg_matches(all).map(OperatorCommand)
+    }
+
+    fn update_from_arg_matches(&mut self, all: &ArgMatches) -> Result<(), clap::Error> {
+        self.0.update_from_arg_matches(all)
+    }
+}
+
+impl fmt::Debug for OperatorCommand {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OperatorCommand").finish_non_exhaustive()
+    }
+}
