@@ -39,8 +39,9 @@ fn a_service_on_redb_is_upgraded_one_by_one_under_load() {
     service.await_preferred_leader();
     service.members.interrupt(1);
     service.start(1, New);
-    // A new leader sends a snapshot to the last old member, which is upgraded after a kill.
-    service.restart_behind_snapshot(2, Old);
+    // The last old member follows a new leader, and is upgraded after a kill. It must not lag,
+    // because version 1 of the queue cannot read a snapshot of version 2.
+    service.await_preferred_leader();
     service.members.processes[1].kill();
     service.start(2, New);
 
