@@ -23,8 +23,9 @@ pub(crate) struct WrongSettings(pub(crate) String);
 pub(crate) struct Replaced;
 
 impl Error {
-    /// Returns the code with which a hosted service would end: 2 for wrong settings, 4 if the node
-    /// must not be started again, as after its removal, and otherwise 1.
+    /// Returns the code with which a hosted service would end: 2 for wrong settings or a store that
+    /// does not belong to the directory, 4 if the node must not be started again, as after its
+    /// removal, and otherwise 1.
     #[must_use]
     pub fn exit_code(&self) -> ExitCode {
         exit_code(&self.0).into()
@@ -70,7 +71,9 @@ fn describe(error: &anyhow::Error) -> String {
 
 fn exit_code(error: &anyhow::Error) -> u8 {
     let start = error.downcast_ref::<StartError>();
-    if error.is::<WrongSettings>() || matches!(start, Some(StartError::Config(_))) {
+    if error.is::<WrongSettings>()
+        || matches!(start, Some(StartError::Config(_) | StartError::ForeignStore(_)))
+    {
         2
     } else if start.is_some_and(StartError::is_final)
         || error.downcast_ref().is_some_and(StopReason::is_final)

@@ -158,8 +158,11 @@ impl Operator {
     ) -> ExitCode {
         let parse = || {
             let all = OperatorCommand::augment_subcommands(Command::new(self.program.name));
-            let all =
-                all.no_binary_name(true).subcommand_required(true).arg_required_else_help(true);
+            let all = all
+                .no_binary_name(true)
+                .bin_name(self.program.command)
+                .subcommand_required(true)
+                .arg_required_else_help(true);
             let line = arguments.into_iter().map(Into::<OsString>::into);
             let found = settings.as_defaults_of(all)?.try_get_matches_from(line)?;
             anyhow::Ok(OperatorCommand::from_arg_matches(&found)?)

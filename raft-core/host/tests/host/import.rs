@@ -176,6 +176,7 @@ async fn a_failure_leaves_the_source_whole() {
     for _ in 0..2 {
         fails(source.start(&site, 0).await, "other data than the import");
     }
+    assert_eq!(source.start(&site, 0).await.unwrap_err().exit_code(), 2.into());
     Letters::new("").start(&site, 0).await.unwrap().stop().await.unwrap();
     fails(source.start(&site, 0).await, "other data than the import");
     assert_eq!(source.content().rows, "abcd");

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::admin::query::refusal;
 use crate::backup::encryption::Recipients;
+use crate::backup::location::is_backup;
 use crate::backup::output::Output;
 use crate::backup::request::{Extent, Made, back_up, back_up_stopped};
 use crate::cli::output::{result, warning};
@@ -78,6 +79,11 @@ impl<T: Target> BackupArgs<T> {
         let to = Output { file, recipients };
         // An application's own log may go to standard output.
         let warn = if to.is_standard() { warning } else { warn_of_backup };
+        if !to.is_standard() && !is_backup(&to.file) {
+            warning(
+                "in a directory, `backups` finds only names that end in .backup or .backup.age",
+            );
+        }
         let extent = match (whole_log, snapshot) {
             (true, _) => Extent::WholeLog,
             (_, true) => Extent::NewSnapshot,

@@ -24,8 +24,8 @@ pub(crate) const UNRELATED: &str = "none of the members that wrote the store is 
 /// Why a store without records is refused at a first start.
 pub(super) const UNREPLICATED: &str = "it has data that this empty data directory does not account \
     for, and which other members and backups would lack. Check the path of the data directory. \
-    To keep the data, make a backup of it with `raft_core::import`, and restore that into an empty \
-    directory. If the cluster has it already, move the store away";
+    To keep the data, make a backup of it with `raft_core::import`, empty the directory, and \
+    restore there. If the cluster has it already, move the store away";
 
 /// Difference between log time and a clock that does not hide the order of a write and a restore.
 const CLOCK_SLACK_MS: u64 = 24 * 3600 * 1000;

@@ -164,7 +164,9 @@ pub(crate) async fn recover(
         return Err(StartError::ForeignStore(UNRELATED));
     }
 
-    if is_volatile {
+    let is_source = check_source(machine, newest, data, records.is_empty()).await?;
+
+    if is_volatile || is_source {
         tracing::info!("restoring the state machine from the snapshot and the log");
     } else {
         tracing::warn!(
@@ -180,13 +182,10 @@ pub(crate) async fn recover(
         return Err(StartError::Damaged(why.into()));
     }
     NewerVersion::check_state(&snapshot, readable).map_err(too_new)?;
-    // An earlier start may have had another store. A member that has joined later has no source.
-    let may_be_source = data.is_some_and(|data| {
-        let restored_as =
-            snapshot.membership.membership().get_node(&data.registry.identity().node_id);
-        data.is_unstarted || (records.is_empty() && restored_as.is_some())
-    });
-    clear(machine, newest.cloned(), may_be_source).await?;
+    // The source of an import is left to `restore`, so that it keeps its data if that fails.
+    if !is_source {
+        machine.run(|machine| machine.reset()).await.map_err(stopped)??;
+    }
     let engine_state = match newest {
         Some(file) => restore(machine, file, snapshot).await.map_err(stopped)??,
         None => EngineState::default(),
@@ -194,18 +193,23 @@ pub(crate) async fn recover(
     Ok(Recovered { engine_state, rebuilt: !is_volatile, is_paced, kept: None })
 }
 
-/// Empties the machine for a rebuild. The source of an import is left to `restore`, so that it
-/// keeps its data if it cannot read its own image.
-async fn clear(
+/// Returns whether the machine is the source of a restored import. Fails if it has changed since.
+async fn check_source(
     machine: &Machine,
-    snapshot: Option<SnapshotFile>,
-    may_be_source: bool,
-) -> Result<(), StartError> {
-    let clearing = machine.run(move |machine| match snapshot {
-        Some(snapshot) if may_be_source && is_source(machine, &snapshot)? => Ok(()),
-        _ => Ok(machine.reset()?),
-    });
-    clearing.await.map_err(stopped)?
+    snapshot: Option<&SnapshotFile>,
+    data: Option<Directory<'_>>,
+    lacks_records: bool,
+) -> Result<bool, StartError> {
+    let Some((snapshot, data)) = snapshot.cloned().zip(data) else { return Ok(false) };
+    let members = records_of(&snapshot).map_err(damaged)?.membership;
+    let is_restored_here =
+        members.membership().get_node(&data.registry.identity().node_id).is_some();
+
+    // An earlier start may have had another store. A member that has joined later has no source.
+    if data.is_unstarted || (lacks_records && is_restored_here) {
+        return machine.run(move |it| is_source(it, &snapshot)).await.map_err(stopped)?;
+    }
+    Ok(false)
 }
 
 /// Returns the last entry that a state with these records contains.

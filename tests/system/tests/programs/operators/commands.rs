@@ -38,6 +38,7 @@ fn the_common_commands_answer_alike() {
             ("backups certs", 1, "no backup was found"),
             ("backup a.backup --limit 1G --json", 0, "backup_id"),
             ("backup a.backup", 1, "exists already"),
+            ("backup a.copy", 0, "finds only names"),
             ("backups a.backup", 0, "intact"),
             ("backups certs/ca.pem", 1, "UNUSABLE"),
             (&format!("restore certs {flags}"), 1, "is a directory"),
