@@ -507,6 +507,14 @@ stage_systems() {
   bins/release/test-systems.sh windows
 }
 
+# The manual as a book. It fails on a broken link, or on a page that the table of contents lacks.
+stage_book() {
+  git rev-parse || missing "a git clone"
+  need python3 python3
+  conda_tool mdbook 0.5.2
+  docs/book/build.py
+}
+
 # Runs each test that is ignored with a reason that ends in `.ci/run STAGE`, and fails unless all of
 # them have passed. Further arguments are a command that starts cargo.
 run_ignored() {
