@@ -397,10 +397,14 @@ drill_hosts() {
 }
 
 # The manual's upgrades, power cuts, restores and replacements of hosts, on three Docker engines.
-stage_swarm_hosts() { drill_hosts three_zones; }
+stage_swarm_hosts() {
+  drill_hosts three_zones
+}
 
 # The other layouts on several engines, and stacks whose voters have left their data.
-stage_swarm_layouts() { drill_hosts two_hosts one_host tutorial; }
+stage_swarm_layouts() {
+  drill_hosts two_hosts one_host tutorial
+}
 
 stage_live_alerts() {
   need_compiler
