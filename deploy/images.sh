@@ -54,7 +54,8 @@ names_of() {
   } | awk '!seen[$0]++'
 }
 
-# Prints a name by which all these hosts can run an image: `shared_name REPOSITORY IMAGE HOSTS`.
+# Prints a name by which all these hosts can run an image: `shared_name REPOSITORY IMAGE HOSTS`. A forced
+# rollout gets the one that most hosts have.
 shared_name() {
   local names name said reason=''
   names=$(names_of "$1" "$2") || return
@@ -68,8 +69,12 @@ shared_name() {
   done
 
   [[ -n ${is_forced:-} ]] || refuse "$reason" || return
-  echo "${names%%$'\n'*}"
+  for name in $names; do
+    echo "$(in_parallel "$3" print_if_runs "$name" 2>/dev/null | wc -l) $name"
+  done | sort --stable -k 1,1nr | awk 'NR == 1 { print $2 }'
 }
+
+print_if_runs() { ! runs_image "$@" || echo "$2"; }
 
 # Fails unless hosts have an image, and can run its program: `check_image IMAGE HOSTS`.
 check_image() {
@@ -97,6 +102,13 @@ save_images() {
   done
 
   ((${#names[@]})) || refuse "this host has no such images: build them with deploy/build-image.sh" || return
+
+  # The load may move the only tag of an image that a service knows by its id.
+  for repository in telegraph-{manager,relay}; do
+    for name in $(names_in_use "$repository" 2>/dev/null | grep ^sha256:); do
+      if image_id "$name" &>/dev/null; then names+=("$(lasting_name "$repository" "$name")"); fi
+    done
+  done
   printf '%s\n' "${names[@]}" | sort -u | xargs docker save
 }
 

@@ -101,7 +101,7 @@ find_home() {
   elif [[ $zone != *$'\n'* ]]; then
     echo "$zone"
   elif running=$(only_host_of "$1" 2>/dev/null); then
-    echo "$running"
+    check_one_cluster "$1" "$2" && echo "$running"
   else
     holder_of "$1" "$2"
   fi
@@ -114,15 +114,32 @@ only_host_of() {
   [[ -n $running && $running != *$'\n'* ]] && has_voters '*' && echo "$running"
 }
 
-# Prints the host that has data of a service, and fails if several may have: `holder_of SERVICE IMAGE`.
-holder_of() {
-  local tool=$2 only=$1 slots found holders
+# Describes the volumes of a service on all hosts of its zone: `volumes_of SERVICE IMAGE`.
+volumes_of() {
+  local tool=$2 only=$1 slots
   if has_service "$1" && [[ $(hosts_of "$1") != "$(zone_of "$1")" ]]; then
     refuse "these hosts may have data of ${stack}_$1, and cannot be asked: $(absent_hosts)" || return
   fi
   slots=$(highest_slot)
-  found=$(in_parallel "$(hosts_of "$1")" on_volumes describe) ||
-    refuse "the volumes of ${stack}_$1 cannot be examined. That needs an image of 0.1.2 or later" || return
+  in_parallel "$(hosts_of "$1")" on_volumes describe ||
+    refuse "the volumes of ${stack}_$1 cannot be examined. That needs an image of 0.1.2 or later"
+}
+
+# A healthy cluster may have begun empty, while the real one lies on another host: `check_one_cluster SERVICE IMAGE`.
+check_one_cluster() {
+  local found
+  found=$(volumes_of "$@") || return
+  (($(grep -owE '[0-9a-f]{32}' <<<"$found" | sort -u | wc -l) > 1)) || return 0
+
+  cut -d ' ' -f 2- <<<"$found" | sort >&2
+  refuse "${stack}_$1 has volumes of several clusters, so the one that runs may have begun empty. If it has your" \
+    "accounts, remove the others with delete_data NAME on their hosts. Otherwise use deploy/data.sh recover."
+}
+
+# Prints the host that has data of a service, and fails if several may have: `holder_of SERVICE IMAGE`.
+holder_of() {
+  local found holders
+  found=$(volumes_of "$@") || return
 
   holders=$(cut -d ' ' -f 1 <<<"$found" | sort -u)
   if [[ $holders == *$'\n'* ]]; then

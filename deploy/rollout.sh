@@ -37,6 +37,8 @@ deploy() (
     apply "$1"
     exit
   fi
+  # After a failed update, a voter is away, and the homes could not be found again for the rollback.
+  for service in $(services_in "$1"); do pin_if_settled "$service" || exit; done
   for service in $(in_order "$1"); do
     only_service "$1" "$service" >"$created/service.yml"
     if is_vacant "$service"; then
@@ -44,14 +46,18 @@ deploy() (
       continue
     fi
     undo_failed_update "$service"
-    # As an update of its own, the pin stays when the next one is taken back.
-    if grep --quiet "^$service " <<<"$homes" && has_settled "$service" 2>/dev/null; then pin "$service" || exit; fi
+    pin_if_settled "$service" || exit
     running=$(running_voters) is_leaderless=''
     wait_for_spare "$service" || exit
     ! needs_steps "$service" || update_in_steps "$1" "$service" || exit
     apply "$1" "$created/service.yml" && wait_for_update "$service" || exit
   done
 )
+
+# As an update of its own, the pin stays when the next one is taken back.
+pin_if_settled() {
+  if grep --quiet "^$1 " <<<"$homes" && has_settled "$1" 2>/dev/null; then pin "$1"; fi
+}
 
 # Swarm can forget the tasks that wait for a host while their service is updated. If a service has only such
 # tasks, this removes them, and `apply` then creates new ones.

@@ -105,7 +105,7 @@ mock_zone() {
   is_pinned() { [[ -n ${pinned:-} ]]; }
   running_in() { xargs -rn 1 echo manager-1 <<<"${tasks_on:-}"; }
   has_voters() { [[ -z ${no_quorum:-} ]]; }
-  mock_job() { [[ ${data_on:-} != *"$1"* ]] || echo 'manager-1 stopped T1-I9 cluster'; }
+  mock_job() { [[ ${data_on:-} != *"$1"* ]] || printf 'manager-1 stopped T1-I9 %032x\n' "0x0${rivals:+$1}"; }
 }
 
 test_voters_are_pinned_where_their_data_is() {
@@ -123,10 +123,22 @@ test_no_host_is_guessed_for_voters() {
   mock_zone
   local find=(find_homes "$scripts/stack-single.yml" image)
   labelled=a tasks_on='a b' data_on='a b' ends 1 'b manager-1 stopped.*several hosts.*Voters and their data' "${find[@]}"
+  rivals=yes tasks_on=b data_on='a b' ends 1 'may have begun empty' "${find[@]}"
+  down=a tasks_on=b ends 1 'cannot be asked' "${find[@]}"
   down=b data_on=a ends 1 'cannot be asked' "${find[@]}"
   pinned=yes labelled='a b' ends 1 'label-rm' "${find[@]}"
   pinned=yes ends 1 'would begin empty' "${find[@]}"
   data_on='a b' ends 1 'manager-a has data on several hosts' find_homes "$scripts/stack.yml" image
+}
+
+test_a_forced_rollout_takes_the_name_that_most_hosts_have() {
+  # shellcheck source=/dev/null
+  source "$work/common.sh"
+  names_of() { printf '%s\n' lasting sha256:id; }
+  runs_image() { [[ $2 == a || $* == 'sha256:id b' ]]; }
+  ends 1 'Copy the images' shared_name any any $'a\nb\nc'
+  is_forced=yes ends 0 '^sha256:id$' shared_name any any $'a\nb\nc'
+  is_forced=yes ends 0 '^lasting$' shared_name any any $'a\nc'
 }
 
 test_each_layout_pins_all_its_voters() {

@@ -123,6 +123,10 @@ offer_roster
 [[ -z $port ]] || publish
 # An election may be under way.
 manager status || wait_until "a leader" has_voters '*'
+if has_service manager-c && manager member list |
+  awk '$2 == "yes" { all++; zone[substr($1, 1, 9)]++ } END { for (it in zone) if (2 * zone[it] > all) exit; exit 1 }'; then
+  echo "warning: one zone has a majority of the votes, so its loss stops the service. See \"Replace a host\" in docs/operating/swarm.md" >&2
+fi
 registration=$(given_registration)
 [[ $registration != closed ]] || exit 0
 if [[ -n $port && $registration != invite ]]; then
