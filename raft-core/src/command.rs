@@ -22,7 +22,7 @@ pub mod support {
     pub use crate::consensus::apply::recovery::applied_in;
     pub use crate::node::program::checksum as program_checksum;
     pub use crate::runtime::applying::outside_apply;
-    pub use crate::typed::adapter::types_of;
+    pub use crate::typed::protocol::types_of;
     pub use crate::typed::queries::answer_with;
     pub use crate::types::typed_support::{ConcurrentQueries, TypedSupport};
 }

@@ -5,8 +5,9 @@
 //! off or lost at any time without the loss of an acknowledged change.
 //!
 //! **For a complete service, start with the crate `raft-core-host`** and its tutorial. It adds an
-//! HTTP API, TLS, metrics, backups and an operator's commands to your state machine. A service that keeps
-//! its own `main`, store and data gets all but the HTTP API from that crate's module `embedded`.
+//! HTTP API, TLS, metrics, backups and an operator's commands to your state machine. A service
+//! that keeps its own `main`, store and data gets all but the HTTP API from that crate's module
+//! `embedded`.
 //!
 //! # A first node
 //!

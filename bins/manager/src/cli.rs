@@ -118,6 +118,9 @@ enum Command {
         /// Check only whether the process answers. Use this for a container's health check.
         #[arg(long)]
         live: bool,
+        /// Print one JSON object.
+        #[arg(long)]
+        json: bool,
     },
     /// Show the state of all managers of a cluster.
     Status(status::StatusArgs),
@@ -170,7 +173,7 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
     match program.command {
         Command::Serve(args) => serve::run(*args).await,
         Command::Certs(command) => certs::run(command),
-        Command::Health { query, live } => status::health(&query, live).await,
+        Command::Health { query, live, json } => status::health(&query, live, json).await,
         Command::Status(args) => status::status(&args).await,
         Command::Doctor { target, json } => doctor::run(target.settings.read()?, json).await,
         Command::Member(command) => member::run(command).await,

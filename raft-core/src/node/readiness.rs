@@ -13,7 +13,7 @@ impl Node {
     /// member, so a probe may call it often.
     ///
     /// A successful read is no substitute: a node with a new disk answers reads before it has the
-    /// vote of its [predecessor](Node::predecessor), and stopping another one then loses the quorum.
+    /// vote of its [predecessor](Node::predecessor), and stopping another then loses the quorum.
     #[doc(alias("readyz", "health"))]
     #[must_use]
     pub fn readiness(&self) -> Readiness {

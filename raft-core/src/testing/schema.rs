@@ -6,7 +6,7 @@ use std::{fs, io};
 use raft_core_types::codec::REMEDY;
 use raft_core_types::schema::{Schema, Types};
 
-use crate::typed::adapter::types_of;
+use crate::typed::protocol::types_of;
 use crate::typed::state_machine::StateMachine;
 
 /// Asserts that `M` reads all data of the types described in a file, which you commit. Creates the

@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use raft_core_types::codec::Undecodable;
-use raft_core_types::flaws::flaws_of;
 use raft_core_types::position::Position;
 use raft_core_types::schema::{QueryTypes, Types};
 use raft_core_types::typed_reply::TypedReply;
@@ -20,6 +19,7 @@ use crate::state_machine::{
     Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
 use crate::typed::image::{self, readable};
+use crate::typed::protocol::types_of;
 use crate::typed::queries::{Encoded, Queries};
 use crate::typed::shared::{Shared, Writer};
 use crate::typed::state_machine::{Context, StateMachine};
@@ -199,16 +199,4 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
 fn decode<M: StateMachine>(entry: &Entry) -> Result<Decoded<M>, MachineError> {
     readable::<M>(entry.version, "command")?;
     entry.applying(|| entry.decode(M::decode_command))
-}
-
-/// Returns the types of a state machine.
-#[must_use]
-pub fn types_of<M: StateMachine>() -> Types {
-    Types::new::<_, M::Reply, _>(M::VERSION, M::decode_command)
-        .with_state(M::decode_state, |from| image::read::<M>(from).is_ok())
-        .with_flaws(|is_cautious| {
-            let all = [flaws_of::<M::Command>, flaws_of::<M::Reply>, flaws_of::<M>];
-            all.map(|find| find(is_cautious)).concat()
-        })
-        .accepting(M::ACCEPTED_CHANGES)
 }

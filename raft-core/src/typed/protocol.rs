@@ -7,13 +7,14 @@ use bytes::Bytes;
 use raft_core_types::codec::{self, Undecodable, Unencodable, Variants};
 use raft_core_types::command::Command;
 use raft_core_types::error::CommandError;
+use raft_core_types::flaws::flaws_of;
 use raft_core_types::schema::{Checksum, StoredForm, Types};
 use raft_core_types::typed_reply::TypedReply;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::state_machine::{Entry, MachineError};
-use crate::typed::adapter::types_of;
+use crate::typed::image;
 use crate::typed::state_machine::StateMachine;
 use crate::types::blocked_timers::{Blockage, BlockedTimers};
 use crate::types::checked_types::CheckedTypes;
@@ -171,6 +172,18 @@ impl TypedSupport {
         }
         Ok(encoded)
     }
+}
+
+/// Returns the types of a state machine.
+#[must_use]
+pub fn types_of<M: StateMachine>() -> Types {
+    Types::new::<_, M::Reply, _>(M::VERSION, M::decode_command)
+        .with_state(M::decode_state, |from| image::read::<M>(from).is_ok())
+        .with_flaws(|is_cautious| {
+            let all = [flaws_of::<M::Command>, flaws_of::<M::Reply>, flaws_of::<M>];
+            all.map(|find| find(is_cautious)).concat()
+        })
+        .accepting(M::ACCEPTED_CHANGES)
 }
 
 /// Returns the enums within a type, if it may be traced.

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use clap::Args;
 use raft_core_ops::admin::observations::HOLD;
+use raft_core_ops::admin::status::AWAITS_VOTE;
 use raft_core_ops::cli::output::readiness_code;
 use serde_json::json;
 use telegraph_service::operator::query::{describe_cluster, describe_manager};
@@ -105,27 +106,35 @@ impl QueryArgs {
 }
 
 /// Checks whether a manager is ready or, with `live`, alive.
-pub(crate) async fn health(query: &QueryArgs, live: bool) -> anyhow::Result<ExitCode> {
-    let is_healthy = match query.target().await? {
-        Target::Network(probe) if live => probe.is_live().await?,
+pub(crate) async fn health(
+    query: &QueryArgs,
+    live: bool,
+    as_json: bool,
+) -> anyhow::Result<ExitCode> {
+    let (is_ready, detail) = match query.target().await? {
+        Target::Network(probe) if live && !as_json => {
+            return Ok(readiness_code(probe.is_live().await?));
+        }
         Target::Network(probe) => {
             let readiness = probe.readiness().await?;
-            print::line(&readiness.detail);
             // Operators wait for a restored manager before they start those that end its hold.
             let unmet = readiness.detail.lines().filter_map(|line| line.strip_prefix("[-]"));
-            readiness.is_ready || unmet.map(|it| it.split(' ').next()).eq([Some(HOLD)])
+            let unmet = Vec::from_iter(unmet.filter_map(|it| it.split(' ').next()));
+            (readiness.is_ready || matches!(unmet[..], [HOLD | AWAITS_VOTE]), readiness.detail)
         }
         Target::Socket(data_dir) => {
             let status = describe_manager(&data_dir, query.timeout.0).await?;
-            if !live {
-                print::line(&table::checks(&status).join("\n"));
-                let hold = status.observations.iter().find(|it| it.name == HOLD);
-                hold.iter().for_each(|it| print::line(&format!("note: {}", it.detail)));
-            }
-            live || status.checks.iter().all(|check| check.is_met)
+            let mut lines = table::checks(&status);
+            let hold = status.observations.iter().find(|it| it.name == HOLD);
+            lines.extend(hold.map(|it| format!("note: {}", it.detail)));
+            (status.checks.iter().all(|check| check.is_met), lines.join("\n"))
         }
     };
-    Ok(readiness_code(is_healthy))
+
+    if as_json || !live {
+        print::result(as_json, &json!({ "ready": is_ready, "detail": detail }), &detail);
+    }
+    Ok(readiness_code(live || is_ready))
 }
 
 /// Prints the state of all managers or, over the network, what one of them knows.

@@ -122,8 +122,8 @@ impl Operator {
         Ok(Running { node, life: Arc::new(life) })
     }
 
-    /// Works like [`Parser::parse`], with two additions. Each setting can also come from a variable,
-    /// such as `LEDGER_DATA_DIR`. And `doctor`, `restore` and `recover` ignore your own flags beside
+    /// Works like [`Parser::parse`], with two additions. Each setting can also be a variable,
+    /// such as `LEDGER_DATA_DIR`. And `doctor`, `restore` and `recover` ignore your flags beside
     /// the [`Settings`], so that an operator can copy the whole line of a node.
     #[must_use]
     pub fn parse<T: Parser>(&self) -> T {

@@ -18,6 +18,9 @@ use crate::program::Program;
 /// Shortest time to wait for another node, which may be busy or farther than configured.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Name of the check that a node fails while it is about to become the third voter.
+pub const AWAITS_VOTE: &str = "ready";
+
 /// Returns the whole status of this node.
 pub type Describe<'a> = &'a (dyn Fn() -> ManagerStatus + Sync);
 
@@ -51,7 +54,7 @@ pub fn wait_after_start(node: &Node, program: Program) -> Option<Check> {
     if readiness.is_ready() || !readiness.has_started() {
         return None;
     }
-    Some(Check { name: "ready".into(), is_met: false, detail: readiness.reasons().join("; ") })
+    Some(Check { name: AWAITS_VOTE.into(), is_met: false, detail: readiness.reasons().join("; ") })
 }
 
 /// Returns the part of the status that every service has.

@@ -1,7 +1,7 @@
 //! Reads the rest of a request whose refusal has preceded its body.
 //!
 //! Many clients of HTTP/1 send all of it before they look for a response, and would see only a
-//! broken connection. With HTTP/2, the stream would be reset, and curl 7.88 then drops the response.
+//! broken connection. With HTTP/2, the stream would be reset, and curl 7.88 drops the response.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};

@@ -12,8 +12,8 @@ use crate::store::Store;
 
 impl<M: RedbMachine> Store<M> {
     /// Writes the rows that `fill` inserts into empty tables to a new backup file, from which a
-    /// cluster is [restored](raft_core::import). They need not fit into memory: the tables are built
-    /// in a temporary directory beside `to`. Blocks.
+    /// cluster is [restored](raft_core::import). They need not fit into memory: the tables are
+    /// built in a temporary directory beside `to`. Blocks.
     ///
     /// # Errors
     /// If `fill` fails or inserts nothing, and if the file exists or cannot be written. No file is

@@ -24,7 +24,8 @@ const MARK: &str = "imported-";
 const CHANGED_SOURCE: &str = "it has other data than the import that was restored here, so \
     replacing it could lose writes. Keep the import's file. If an earlier start was interrupted, \
     the store may be half loaded: move it away, and start again. If the old service has written to \
-    it since the import, stop that, import into a new file, and restore that into an empty directory";
+    it since the import, stop that, import into a new file, and restore that into an empty \
+    directory";
 
 /// Captures a state as the beginning of the history `lineage`.
 pub(crate) fn capture(

@@ -35,6 +35,7 @@ const NAMED: [Named; 10] = [
             "raft-core/net/src/lib.rs",
             "raft-core/net/src/system",
             // The host and its parts are for Unix alone.
+            "raft-core/host/examples/ledger/",
             "raft-core/ops/",
             "raft-core/sim/src/system.rs",
         ],

@@ -39,7 +39,7 @@ fn helps(program: &str) -> BTreeMap<String, String> {
 
 /// Returns each command with each of its flags. A value shows as `<`, and an optional one as `[`.
 fn surface(program: &str) -> BTreeSet<String> {
-    let flag = Regex::new(r"(?m)^ {2,6}(?:-[a-zA-Z], )?(--[a-z-]+(?: [<\[])?)").unwrap();
+    let flag = Regex::new(r"(?m)^  (?:-[a-zA-Z], |    )(--[a-z-]+(?: [<\[])?)").unwrap();
     let mut all = BTreeSet::new();
     for (path, help) in helps(program) {
         let path = path.trim_start_matches("cluster ");
@@ -76,8 +76,9 @@ fn the_three_kinds_of_program_take_the_same_commands_and_flags() {
 
 #[test]
 fn every_default_in_the_help_is_accepted() {
-    let start = Regex::new(r"(?m)^ {2,6}(?:-[a-zA-Z], )?--").unwrap();
-    let default = Regex::new(r"(?s)^([a-z-]+) \[?<.*?\[default:[ \n]+([^ \n\];,]+)\]").unwrap();
+    let start = Regex::new(r"(?m)^  (?:-[a-zA-Z], |    )--").unwrap();
+    let default =
+        Regex::new(r"(?s)^([a-z-]+) \[?<.*?\[default:[ \n]+([^ \n;,]+)\](?:[^:]|$)").unwrap();
     // Values are checked before the help is printed.
     assert!(!ask(HOST, "serve --table-buffer-bytes=much --help").status.success());
 

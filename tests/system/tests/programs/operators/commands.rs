@@ -20,6 +20,7 @@ fn the_common_commands_answer_alike() {
         site.comes_to("member promote n1", 1, "is set never to vote");
         for (line, code, words) in [
             ("health", 0, ""),
+            ("health --json", 0, r#""ready":true"#),
             ("status --json", 0, "]distance round trips"),
             (&format!("{doctor} --json"), 0, r#""check":"distance""#),
             ("member list", 0, "voters: 1, all answer"),
