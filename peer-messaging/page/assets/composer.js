@@ -5,6 +5,7 @@ import { closeDialog, coalesce, fetchPart, report, template } from './display.js
 import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { patchChildren } from './patch.js';
+import { outdate } from './pieces.js';
 import { $, Disconnected, call, isRemote, isTouched } from './session.js';
 
 const SAVE_DELAY_MS = 250;
@@ -32,6 +33,8 @@ const fits = (text) => new TextEncoder().encode(text).length <= $('#text').datas
 function store(whom, fields) {
   const changed = { ...drafts.get(whom), ...fields, changedAt: Date.now() };
   drafts.set(whom, changed);
+  // Only a later answer can show that the stored draft is the newer one.
+  outdate('conversation');
   journal.put(`draft ${whom}`, (changed.isUnsaved || changed.reply || changed.edit) && changed);
 }
 

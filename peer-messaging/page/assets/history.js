@@ -14,7 +14,7 @@ const MARGIN = 25;
 const GROUP_MS = 60000;
 /** Time without a sign of the user after which nothing counts as seen. The TUI has the same. */
 const ATTENTION_MS = 120000;
-const SIGNS = ['keydown', 'input', 'click', 'pointerdown', 'pointermove', 'wheel', 'focus'];
+const SIGNS = ['keydown', 'keyup', 'input', 'click', 'pointerdown', 'pointermove', 'wheel'];
 
 /** State of the conversation as the program reports it, with `query`, `reveal` and `divider`. */
 export let open = {};
@@ -22,7 +22,8 @@ export let open = {};
 let turn = 0;
 let showing;
 let isAtEnd = true;
-let lastSign = Date.now();
+let lastSign = Number(sessionStorage.lastSign ?? Date.now());
+delete sessionStorage.lastSign;
 /** Scroll position that is accounted for. Any other is the work of the user. */
 let knownTop = 0;
 /** Place of the view's upper edge in the window that is accounted for. */
@@ -257,8 +258,14 @@ function onSign() {
   if (wasAway) settle();
 }
 
+for (const type of SIGNS) addEventListener(type, onSign);
+
+/** Keeps a page that reloads by itself from passing for one that the user has just opened. */
+export function keepLastSign() {
+  sessionStorage.lastSign = lastSign;
+}
+
 export function install() {
-  for (const type of SIGNS) addEventListener(type, onSign);
   $('#scroller').addEventListener('scroll', onScroll);
   $('#scroller').addEventListener('load', settle, true);
   new ResizeObserver(settle).observe($('#scroller'));

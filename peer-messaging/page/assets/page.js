@@ -31,6 +31,7 @@ async function reload() {
   // Over a network, the old page would stay in sight until the new one has come.
   if (isRemote) $('#root').hidden = true;
   await Promise.allSettled([journal.settled(), pairing.changing]);
+  timeline.keepLastSign();
   location.reload();
 }
 

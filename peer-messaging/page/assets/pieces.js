@@ -27,5 +27,8 @@ export async function fetchChanged(path, parameters) {
   return [...pieces.values()].join('');
 }
 
+/** Has the next event fetch a part again, even if it is unchanged. */
+export const outdate = (path) => copies.set(path, { pieces: copies.get(path)?.pieces });
+
 export const forget = (path) => copies.delete(path);
 export const forgetAll = () => copies.clear();

@@ -53,7 +53,9 @@ pub(super) async fn listen(
 ) -> Result<Option<RemoteServer>, CommandError> {
     let Some(remote) = &app.settings.remote else { return Ok(None) };
     let server = bind(remote).await?;
-    Browsers::of(&app.profile).remember_url(&remote.url)?;
+    let browsers = Browsers::of(&app.profile);
+    browsers.remember_url(&remote.url)?;
+    browsers.mark_key()?;
     report(Event::Remote(remote.url.clone(), server.address().unwrap_or(remote.listen)));
     Ok(Some(server))
 }

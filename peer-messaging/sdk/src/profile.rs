@@ -34,7 +34,8 @@ pub(crate) const RELAYS: &str = "relays.json";
 pub(crate) const PASSWORD_CHANGE: &str = "password-change.json";
 
 /// Name of the file with the encoded `Handovers` that lead to the account's key.
-pub(crate) const HANDOVERS: &str = "handovers";
+#[doc(hidden)]
+pub const HANDOVERS: &str = "handovers";
 /// Names of the files of the key log (`directory/key_log/files.rs`, `directory/watch.rs`).
 pub(crate) const KEY_LOG: &str = "key-log";
 pub(crate) const KEY_SIGNATURES: &str = "key-log.signed";

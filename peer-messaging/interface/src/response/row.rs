@@ -289,7 +289,7 @@ impl ConversationRow {
 
     /// Returns `true` if the conversation is left out of the usual list.
     pub fn is_put_away(&self) -> bool {
-        // Like any other message, one from a new key brings an archived conversation back.
+        // Messages of a new key keep a conversation in the list until it is accepted or muted.
         let is_back = !self.muted && self.new_key_messages.is_some_and(|it| it > 0);
         let is_unwanted = ["ignored", "blocked"].contains(&&*self.standing);
         !self.is_request() && (is_unwanted || (self.archived && !is_back))

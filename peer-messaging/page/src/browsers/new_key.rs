@@ -9,6 +9,7 @@ use raft_core_disk::RealDisk;
 use telegraph_interface::text::language::{Phrase, phrase};
 use telegraph_proto::account::AccountId;
 use telegraph_sdk::local_file::failed;
+use telegraph_sdk::profile::HANDOVERS;
 
 use crate::browsers::record::Browser;
 use crate::browsers::{Browsers, Result};
@@ -46,10 +47,27 @@ impl Browsers {
             return Ok(None);
         }
 
-        let is_outdated = former.iter().any(|it| it.to_string() == saved);
+        let is_outdated = match saved.parse::<u64>() {
+            Ok(bytes) => !former.is_empty() && bytes < self.handover_bytes(),
+            Err(_) => former.iter().any(|it| it.to_string() == saved),
+        };
         let notice = if is_outdated { self.revoke_others(spared)? } else { None };
         // This is last, so that an interrupted revocation is repeated.
         self.save_account(&present.to_string()).map(|()| notice)
+    }
+
+    /// Marks the key of a folder from an earlier release. Its id is not known without the password,
+    /// so the size of the profile's handovers stands in for it, which grows with each new key.
+    pub(crate) fn mark_key(&self) -> Result<()> {
+        let _lock = self.lock()?;
+        if self.folder.join(ACCOUNT_FILE).exists() {
+            return Ok(());
+        }
+        self.save_account(&self.handover_bytes().to_string())
+    }
+
+    fn handover_bytes(&self) -> u64 {
+        fs::metadata(self.profile.join(HANDOVERS)).map_or(0, |it| it.len())
     }
 
     fn revoke_others(&self, spared: Option<&str>) -> Result<Option<Phrase>> {

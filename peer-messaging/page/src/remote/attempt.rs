@@ -119,7 +119,8 @@ pub(super) async fn check(
             Box::pin(entry::start(app, client, password, true)).await?;
         }
     }
-    Ok(check_profile(app.current().online.ok_or(ClientError::Stopped)?, password).await?)
+    let online = app.current().online.ok_or(ClientError::Stopped)?;
+    Ok(check_running(online, password).await?.ok_or(ClientError::NotLoggedIn)?)
 }
 
 /// Checks the password of a client that is online. Returns `None` if its session turns out to be
@@ -131,13 +132,17 @@ pub(super) async fn check_running(
     if online.ended.is_cancelled() {
         return Ok(None);
     }
-    // A new password ends every other session. Once this session's own change is settled, a live
-    // one thus proves that the profile's password is current.
     online.client.settle_password().await?;
     let why = match check_profile(online.clone(), password).await {
         // This waits only briefly, because people must get to their messages during an outage.
         Ok(access) => match online.client.whoami_confirmed().await?.session {
             SessionState::Over { why } => why,
+            // A new password ends every session but the one that has set it. That may be this
+            // one, if the profile is a copy from before the change.
+            SessionState::Live { .. } if online.client.doubts_password().await? => {
+                online.client.confirm_password(password).await?;
+                return check_profile(online, password).await.map(Some);
+            }
             _ => return Ok(Some(access)),
         },
         Err(ClientError::WrongPassword) => match online.client.confirm_password(password).await {

@@ -82,6 +82,15 @@ impl Account {
         self.secrets().vault.open_by_password(&derived.store_key).is_ok()
     }
 
+    /// Takes the login secret of the vault's password, which a change that an earlier process has
+    /// begun does not bring along.
+    pub(crate) fn renew_login_secret(&self, derived: &Derived) {
+        let mut secrets = self.secrets();
+        if secrets.vault.open_by_password(&derived.store_key).is_ok() {
+            secrets.auth = derived.auth.clone();
+        }
+    }
+
     /// Applies a password change: from now on, `new` unlocks the vault and opens sessions.
     pub(crate) fn reseal(
         &self,

@@ -21,7 +21,16 @@ impl Client {
         let account = self.state().await.account()?.clone();
         let vault = self.profile().vault()?.ok_or(ClientError::NoAccount)?;
         let derived = keys_for_vault(Some(&vault), password, &account.username).await?;
-        vault.open_by_password(&derived.store_key).map(drop).map_err(|_| ClientError::WrongPassword)
+        vault.open_by_password(&derived.store_key).map_err(|_| ClientError::WrongPassword)?;
+        account.renew_login_secret(&derived);
+        Ok(())
+    }
+
+    /// Returns `true` if the managers soon answer, and their password may differ from the vault's.
+    #[doc(hidden)]
+    pub async fn doubts_password(&self) -> Result<bool, ClientError> {
+        let known = self.state().await.account()?.sealed_by_password();
+        Ok(self.ask_briefly().await.is_some_and(|own| own.sealed_by_password != known))
     }
 
     /// Works like [`Client::check_password`], but lets the managers decide, and fails without them.
