@@ -30,4 +30,4 @@ cargo build --locked --bins
 tests=(cargo test --locked --test browser --test programs -- --skip=kills::)
 [[ ${1:-} != *speed ]] || export RUST_TEST_THREADS=1
 if (($#)); then exec "${tests[@]}" --include-ignored --nocapture "$@"; fi
-timeout --verbose 1200 "${tests[@]}" --ignored --skip speed::
+timeout --verbose 2100 "${tests[@]}" --ignored --skip speed::

@@ -59,9 +59,14 @@ impl PushService {
 
 impl PushRequest {
     /// Answers with a status, which headers may follow. Returns the path.
-    pub fn answer(mut self, status: &str) -> String {
-        let head = format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
-        self.stream.get_mut().write_all(head.as_bytes()).unwrap();
+    pub fn answer(self, status: &str) -> String {
+        self.answer_with(status, "")
+    }
+
+    pub fn answer_with(mut self, status: &str, body: &str) -> String {
+        let headers = format!("connection: close\r\ncontent-length: {}", body.len());
+        let answer = format!("HTTP/1.1 {status}\r\n{headers}\r\n\r\n{body}");
+        self.stream.get_mut().write_all(answer.as_bytes()).unwrap();
         self.path
     }
 }

@@ -46,6 +46,12 @@ impl<'a> Host<'a> {
         self.await_start();
     }
 
+    /// Sets the time limit for the managers from the next start on.
+    pub fn set_timeout(&mut self, seconds: u32) {
+        self.arguments.retain(|it| !it.starts_with("--timeout"));
+        self.arguments.push(format!("--timeout={seconds}"));
+    }
+
     /// Starts the program again, with the root certificates of a file instead of the system's.
     pub fn restart_trusting(&mut self, roots: &Path) {
         self.program.terminate();

@@ -13,6 +13,7 @@ mod chatting;
 mod daily;
 mod faults;
 mod firefox;
+mod idle;
 mod invitation;
 mod menu;
 mod navigation;

@@ -35,6 +35,7 @@ fn a_phone_alone_gets_from_a_link_to_an_answered_message() {
     let password = password("alice");
 
     let phone = open(&site, "phone", &link);
+    phone.see("#pair [name=username]", "").reload();
     phone.see("#pair", "can read your messages").check("phone-enrol").fill(&[&password, &password]);
     let code = phone.text("#code");
     phone.reload();
@@ -73,7 +74,11 @@ fn a_phone_alone_gets_from_a_link_to_an_answered_message() {
     laptop.see("#unlock", "");
     phone.fill(&[&password]).see(".outcome.bad", "new link: 19").check("phone-wrong").fill(&[new]);
     phone.dialog("account").click("summary", "first browser").check("phone-revoke");
-    phone.press("those that it paired: laptop").see("#pair", "");
+    phone
+        .click("label", "those that it paired: laptop")
+        .click("[name=password]", "")
+        .fill(&[new])
+        .see("#pair", "");
     laptop.see("#pair", "");
 
     let log = proxy.log();

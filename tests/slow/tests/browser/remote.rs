@@ -43,8 +43,9 @@ fn a_phone_and_a_laptop_pair_and_stay_in_step_behind_caddy() {
     let (_bob, host) = (site.online("bob"), Host::start(&site, &url));
     let (_proxy, link) = (caddy(&host, port), host.link("phone"));
     let phone = open(&site, "phone", &link);
-    phone.see("[name=password]:focus", "").until("!location.hash").check("remote-pair");
+    phone.see("[name=password]:focus", "").check("remote-pair");
     unlock(phone.fill(&["a wrong one"]).see(".outcome.bad", "Wrong password")).gone("#offer");
+    phone.until("!location.hash");
     let installability = phone.devtools("Page.getInstallabilityErrors", json!({}));
     assert_eq!(installability["installabilityErrors"], json!([]));
 
@@ -75,7 +76,11 @@ fn a_phone_and_a_laptop_pair_and_stay_in_step_behind_caddy() {
 
     let laptop = open(&site, "laptop", &url);
     laptop.see(".message", "While closed").dialog("account").check("remote-browsers");
-    laptop.click("summary", "phone").press("Revoke phone").see("#toast", "phone is revoked");
+    laptop.click("summary", "phone").press("Revoke phone").see("#mistake", "Type your password");
+    laptop
+        .click("[name=password]", "")
+        .fill(&[&password("alice")])
+        .see("#toast", "phone is revoked");
     phone.see("#pair", "").until("!document.body.innerHTML.includes('bob')");
     assert_eq!(site.history("bob", "alice", "text").len(), 4);
 }
@@ -136,7 +141,8 @@ fn sleep_outages_and_restarts_lose_and_repeat_nothing_behind_nginx() {
         .gone("[data-preference=notify]")
         .check("remote-settings")
         .choose("[name=lock_after]", "1h");
-    phone.click("dialog .primary", "").see("[data-lock-after='3600000'] nav", "");
+    phone.click("dialog .primary", "").see("#mistake", "contraseña").click("[name=password]", "");
+    phone.fill(&[&password("alice")]).see("[data-lock-after='3600000'] nav", "");
 
     // A lock needs no connection.
     proxy.kill();

@@ -2,10 +2,14 @@
 
 mod access;
 mod http;
+mod interruptions;
 mod limits;
+mod line;
 mod passwords;
 mod people;
 mod push;
+mod quiet;
+mod theft;
 
 use std::net::{Ipv4Addr, TcpStream};
 
@@ -25,6 +29,8 @@ fn only_a_paired_and_unlocked_browser_gets_into_the_remote_web_ui() {
     access::revocation_ends_streams_and_uploads(&host, &lost);
     access::every_route_checks_its_caller(&host, &phone, &lost);
     access::only_listed_requests_are_performed(&host, &phone);
+    theft::a_weaker_lock_and_a_revocation_need_the_password(&host, &phone);
+    quiet::only_changed_pieces_are_sent(&host, &phone);
     limits::links_expire_and_are_few(&host);
     limits::bodies_streams_and_connections_are_bounded(&phone);
     let phone = limits::guesses_are_counted_across_a_kill(&mut host, &phone);

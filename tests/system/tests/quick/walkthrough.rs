@@ -1,4 +1,4 @@
-//! The code in the READMEs and in "Chat on one machine", taken from the pages themselves.
+//! The code in the READMEs and in two pages of the manual, taken from the pages themselves.
 
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt as _;
@@ -12,6 +12,7 @@ use telegraph_service::testing::{built, wait_until};
 const ENGLISH: &str = include_str!("../../../../README.md");
 const SPANISH: &str = include_str!("../../../../README.es.md");
 const ONE_MACHINE: &str = include_str!("../../../../docs/using/one-machine.md");
+const REST: &str = include_str!("../../../../docs/embedding/rest-api.md");
 const HOST: &str = include_str!("../../../../raft-core/host/src/lib.rs");
 
 /// Maximum time of a command, even on a busy machine.
@@ -19,7 +20,29 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 
 #[test]
 fn the_commands_of_the_manual_deliver_a_message() {
-    let script = block(ONE_MACHINE, "telegraph-manager serve");
+    let shown = run(block(ONE_MACHINE, "telegraph-manager serve"));
+    let last = shown.lines().last().unwrap_or_default();
+    assert!(last.contains("alice") && last.contains("Hello, Bob"), "{shown}");
+}
+
+#[test]
+#[ignore = "needs curl and jq: .ci/run tool-tests"]
+fn the_session_with_curl_makes_each_call_and_a_plain_password_is_explained() {
+    let further = r#"
+        telegraph --profile alice sessions > /dev/null
+        call /login --json '{"username": "alice", "password": "x", "ip": "::1", "port": 1}' || :
+        telegraph --profile alice rest-body login | jq '.password = "only for this example"' |
+            call /login --json @- || :"#;
+    let session = [block(ONE_MACHINE, "telegraph-manager serve"), block(REST, "curl"), further];
+    let shown = run(&session.concat());
+    assert_eq!(shown.matches(r#""status":200"#).count(), 4, "{shown}");
+    assert!(shown.contains("heartbeat received") && shown.contains(r#""port":9002"#), "{shown}");
+    assert_eq!(shown.matches("`telegraph rest-body login` prints").count(), 2, "{shown}");
+    assert!(shown.contains("wrong-credentials") && !shown.contains("is wrong"), "{shown}");
+}
+
+/// Runs a script that must succeed, with free ports for its managers. Returns its output.
+fn run(script: &str) -> String {
     let [raft, rest] = free_decades();
     let script = script.replace(":700", &format!(":{raft}")).replace(":800", &format!(":{rest}"));
     let directory = tempfile::tempdir().expect("a directory");
@@ -33,8 +56,7 @@ fn the_commands_of_the_manual_deliver_a_message() {
     });
     let shown = fs::read_to_string(screen).expect("the output is text");
     assert!(status.is_some_and(|status| status.success()), "{shown}");
-    let last = shown.lines().last().unwrap_or_default();
-    assert!(last.contains("alice") && last.contains("Hello, Bob"), "{shown}");
+    shown
 }
 
 #[test]

@@ -36,6 +36,7 @@ impl Caller {
     pub(super) fn pair(host: &Host, name: &str) -> Self {
         let link = Self::with_link(host, name);
         let browser = link.unlock();
+        assert_eq!(browser.status("GET /api/root"), 200);
         assert_eq!(link.try_password(&password("alice")).0, 401, "a link works once");
         browser
     }
@@ -70,6 +71,11 @@ impl Caller {
     pub(super) fn enter(&self, form: &Value) -> Self {
         let (status, answer) = self.post("/api/unlock", form);
         assert_eq!(status, 200, "{answer}");
+        self.admitted(&answer)
+    }
+
+    /// Returns this browser with the secrets from the answer to an unlock.
+    pub(super) fn admitted(&self, answer: &Value) -> Self {
         let key = answer["key"].as_str().unwrap_or(self.key());
         self.bearing(&format!("{key}.{}", answer["credential"].as_str().unwrap()))
     }

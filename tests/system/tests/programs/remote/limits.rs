@@ -17,13 +17,16 @@ pub(super) fn set(host: &Host, name: &str, field: &str, value: impl Into<Value>)
     let folder = host.site.system.profile("alice").join("page-browsers");
     let lock = fs::File::open(&folder).unwrap();
     lock.lock().unwrap();
-    let found = fs::read_dir(&folder).unwrap().flatten().find_map(|it| {
+    let found = Vec::from_iter(fs::read_dir(&folder).unwrap().flatten().filter_map(|it| {
         let record: Value = fs::read_to_string(it.path()).ok()?.parse().ok()?;
         (record["name"] == name).then(|| (it.path(), record))
-    });
-    let (file, mut record) = found.unwrap();
-    record[field] = value.into();
-    fs::rename(host.site.file("record", record.to_string().as_bytes()), file).unwrap();
+    }));
+    assert!(!found.is_empty());
+    let value = value.into();
+    for (file, mut record) in found {
+        record[field] = value.clone();
+        fs::rename(host.site.file("record", record.to_string().as_bytes()), file).unwrap();
+    }
 }
 
 pub(super) fn links_expire_and_are_few(host: &Host) {
@@ -42,7 +45,7 @@ pub(super) fn links_expire_and_are_few(host: &Host) {
     let pair = |name: &str| shown(&host.site.system.command("alice", &["browsers", "pair", name]));
     assert!(pair("PHONE").contains("error-browser-taken"));
     assert!(pair("a\x1b[2J").contains("error-browser-name"));
-    let unanswered = Caller::pair(host, "3");
+    let unanswered = Caller::with_link(host, "3").unlock();
     // Two are paired already.
     (3..=16).for_each(|number| drop(host.link(&number.to_string())));
     assert_eq!(unanswered.status("GET /api/root"), 401, "a key that was never used is replaced");
@@ -59,7 +62,8 @@ pub(super) fn bodies_streams_and_connections_are_bounded(open: &Caller) {
     let [first, _second, third] = [(); 3].map(|()| open.events());
     assert!(!rest(first).contains("locked"));
     let _idle = Vec::from_iter((0..140).map(|_| TcpStream::connect(open.address).unwrap()));
-    let settings = json!({ "display_name": "Alice", "lock_after": "1h" });
+    let settings =
+        json!({ "display_name": "Alice", "lock_after": "1h", "password": password("alice") });
     assert_eq!(open.post("/api/settings", &settings).0, 200);
     assert!(third.lines().any(|it| it.unwrap().contains(r#"{"epoch":1}"#)));
 }

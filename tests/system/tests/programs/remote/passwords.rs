@@ -23,9 +23,12 @@ struct Story<'a> {
 }
 
 #[test]
-fn a_waiting_host_takes_a_password_that_was_reset_elsewhere() {
+fn a_host_follows_a_new_password_and_a_new_key() {
     let site = Site::at(Ipv4Addr::LOCALHOST, 1, &[]);
-    Story::begin(&site, &["recover", "alice"], "--timeout=120").waiting();
+    let mut story = Story::begin(&site, &["recover", "alice"], "--timeout=120");
+    story.waiting();
+    story.left_behind_by_its_own_change();
+    super::theft::a_new_key_revokes_the_browsers(&mut story.host, &story.phone, &story.code);
 }
 
 #[test]
@@ -74,6 +77,24 @@ impl<'a> Story<'a> {
     fn waiting(&mut self) {
         self.restart();
         self.change();
+        self.new_password_unlocks();
+        self.old_password_counts();
+    }
+
+    /// A restored copy has the old vault and a live session, as after a lost answer under 0.1.2.
+    fn left_behind_by_its_own_change(&mut self) {
+        let file = self.host.site.system.profile("alice").join("vault.json");
+        let vault = fs::read(&file).unwrap();
+        self.old = std::mem::replace(&mut self.new, password("alice"));
+        let change = json!({ "old": self.old, "new": self.new });
+        assert_eq!(self.phone.post("/api/password", &change).0, 200);
+        self.restart();
+        fs::write(file, vault).unwrap();
+
+        // On a busy machine, the host may not wait for the manager's answer.
+        assert!(comes_true(
+            || self.phone.try_password(&self.old).1["code"] == "error-wrong-password"
+        ));
         self.new_password_unlocks();
         self.old_password_counts();
     }

@@ -12,7 +12,7 @@ use telegraph_system_tests::site::{Site, password};
 use super::http::{Caller, URL};
 use super::limits::set;
 
-fn found(pattern: &str, text: &str) -> String {
+pub(super) fn found(pattern: &str, text: &str) -> String {
     Regex::new(pattern).unwrap().captures(text).expect(text)[1].to_owned()
 }
 
@@ -52,7 +52,14 @@ fn enrol(host: &Host) -> Caller {
     fs::remove_file(settings("alice")).unwrap();
 
     let link = Caller::opening(host, &host.enrolment_link());
+    let lost = link.enter(&form("alice"));
+    // Until its key is used, the link leads into the account, but only with its password.
+    set(host, "first browser", "created_unix_ms", 0);
+    let other = json!({ "username": "eve", "password": "another password" });
+    assert_eq!(link.post("/api/unlock", &other).1["code"], "error-wrong-password");
     let phone = link.enter(&form("alice"));
+    assert_eq!(host.site.ok("alice", &["browsers"])["browsers"].as_array().unwrap().len(), 1);
+    assert_eq!([&lost, &phone].map(|it| it.status("GET /api/root")), [401, 200]);
     assert_eq!(link.post("/api/unlock", &form("alice")).0, 401, "a link works once");
     assert_eq!(Caller::local(host).status("GET /api/list"), 423);
     let invitation = host.site.ok("bob", &["invite"]);
@@ -84,7 +91,8 @@ fn pair_and_revoke(host: &Host, phone: &Caller) {
     assert_eq!([&middle, &unused, &last].map(|it| it.status("GET /api/link")), [401, 401, 200]);
 
     // Revoking the browser in the middle has not hidden where the last one comes from.
-    let all = json!({ "whom": "first browser", "with_paired": true });
+    let all =
+        json!({ "whom": "first browser", "with_paired": true, "password": password("alice") });
     assert_eq!(laptop.post("/api/revoke-browser", &all).0, 200);
     assert_eq!([phone, &last, &laptop].map(|it| it.status("GET /api/list")), [401, 401, 200]);
 }

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use telegraph_service::testing::text;
 use telegraph_system_tests::push::PushService;
 use telegraph_system_tests::remote::Host;
 use telegraph_system_tests::site::Site;
@@ -41,10 +42,17 @@ fn only_a_listed_push_service_is_called_and_its_answers_are_honoured() {
     assert!(comes_true(|| phone.text("/api/dialog/settings", &json!({})).contains("HTTP 307")));
     assert!(!site.ok("alice", &["browsers"]).to_string().contains("/secret"));
 
+    let listed = || site.ok("alice", &["browsers"])["browsers"][0]["push_problem"].to_string();
+    subscribe(&phone, &service, "/refused");
+    service.take().answer_with("403 Forbidden", r#"{"reason":"BadJwtToken"}"#);
+    assert!(comes_true(|| listed().contains("BadJwtToken")));
+    assert!(phone.text("/api/dialog/settings", &json!({})).contains("BadJwtToken"));
+
     for status in ["404 Not Found", "410 Gone"] {
         subscribe(&phone, &service, "/ended");
         assert_eq!(service.take().answer(status), "/ended");
         assert!(comes_true(|| phone.post("/api/push", &json!({})).1["endpoint"].is_null()));
+        assert!(listed().contains(status));
     }
 
     subscribe(&phone, &service, "/busy");
@@ -95,5 +103,54 @@ fn a_push_holds_up_nothing_respects_muting_and_ends_with_the_pairing() {
     site.ok("alice", &["browsers", "revoke", "--all"]);
     drop(unanswered);
     send();
+    service.assert_silence();
+}
+
+#[test]
+#[ignore = "waits for pauses: faces.sh"]
+fn whatever_raises_the_badge_rings_once_also_across_a_restart() {
+    let site = Site::at(Ipv4Addr::LOCALHOST, 1, &["alice", "carol"]);
+    site.system.write_password("bob");
+    let code = site.ok("bob", &["register", "bob"])["recovery_code"].take();
+    let service = PushService::start();
+    let mut host = start(&site, &service);
+    let phone = Caller::pair(&host, "phone");
+    let rings_with_badge = |count: u64| {
+        service.take().answer(TAKEN);
+        let list = phone.text("/api/list", &json!({}));
+        assert!(list.contains(&format!(r#"id="list" data-unread="{count}""#)), "{list}");
+    };
+    subscribe(&phone, &service, "/phone");
+    rings_with_badge(0);
+
+    site.ok("bob", &["send", "alice", "Welcome"]);
+    rings_with_badge(1);
+    site.ok("alice", &["read", "bob"]);
+    site.ok("alice", &["accept", "bob"]);
+    site.ok("carol", &["send", "alice", "Welcome"]);
+    rings_with_badge(1);
+
+    site.ok("alice", &["verify", "bob", "--confirm"]);
+    let code = site.file("code", code.as_str().unwrap().as_bytes());
+    let new = site.system.password_file("bob");
+    std::fs::write(&new, "another password").unwrap();
+    site.ok(
+        "bob",
+        &["recover", "--new-key", "--code-file", text(&code), "--new-password-file", text(&new)],
+    );
+    assert!(comes_true(|| phone.text("/api/list", &json!({})).contains("Safety number changed")));
+    site.ok("bob", &["send", "alice", "My laptop was stolen"]);
+    rings_with_badge(2);
+
+    // A restart repeats only a notice that the service has not taken.
+    site.ok("bob", &["send", "alice", "Please call me"]);
+    let unanswered = service.take();
+    host.program.kill();
+    drop(unanswered);
+    let mut host = start(&site, &service);
+    service.take().answer(TAKEN);
+    service.assert_silence();
+    host.program.kill();
+    let _host = start(&site, &service);
     service.assert_silence();
 }
