@@ -132,11 +132,12 @@ fn a_change_whose_answer_is_lost_is_finished_by_the_next_command_or_heartbeat() 
 #[test]
 #[ignore = "waits for timeouts: faces.sh"]
 fn a_change_of_key_in_the_local_page_can_be_repeated_and_revokes_the_browsers() {
-    let (site, mut code) = site_with_code();
+    let site = Site::at(Ipv4Addr::LOCALHOST, 1, &[]);
     Trial::start(&site).at_each_step(|trial, name| {
+        let code = trial.replace_account(name);
         let stolen = Caller::with_link(&trial.host, "stolen");
         let form = json!({
-            "way": "recover", "username": "alice", "new_key": true,
+            "way": "recover", "username": name, "new_key": true,
             "code": code, "password": password(name),
         });
         trial.interrupt(&Caller::local(&trial.host), "enter", &form);
@@ -144,19 +145,19 @@ fn a_change_of_key_in_the_local_page_can_be_repeated_and_revokes_the_browsers() 
         let page = Caller::local(&trial.host);
         assert_eq!(insist(&page, "enter", &form), (200, Value::Null));
         assert_eq!(stolen.status("GET /api/link"), 401);
-        code = confirm_code(&page).into();
+        confirm_code(&page);
     });
 }
 
 #[test]
 #[ignore = "waits for timeouts: faces.sh"]
 fn the_unlock_after_a_change_of_key_can_be_repeated_and_revokes_the_other_browsers() {
-    let (site, mut code) = site_with_code();
-    let trial = Trial::start(&site);
-    let phone = Caller::pair(&trial.host, "phone");
-    trial.at_each_step(|trial, name| {
+    let site = Site::at(Ipv4Addr::LOCALHOST, 1, &[]);
+    Trial::start(&site).at_each_step(|trial, name| {
+        let code = trial.replace_account(name);
+        let phone = Caller::pair(&trial.host, "phone");
         let stolen = Caller::with_link(&trial.host, "stolen");
-        code = change_key(&trial.host, "laptop", &code, &password(name)).0;
+        change_key(&trial.host, name, &code, &password(name));
         let form = json!({ "password": password(name) });
         trial.interrupt(&phone, "unlock", &form);
 
@@ -182,17 +183,9 @@ fn enter(caller: &Caller, form: &Value) -> Caller {
     caller.admitted(&answer)
 }
 
-fn site_with_code() -> (Site, Value) {
-    let site = Site::at(Ipv4Addr::LOCALHOST, 1, &[]);
-    site.system.write_password("alice");
-    let code = site.ok("alice", &["register", "alice"])["recovery_code"].take();
-    (site, code)
-}
-
-fn confirm_code(page: &Caller) -> String {
+fn confirm_code(page: &Caller) {
     let code = found(r#"id="code"[^>]*>([^<]+)"#, &page.text("/api/root", &json!({})));
     assert_eq!(page.post("/api/confirm-code", &json!({ "group": code })).0, 200);
-    code
 }
 
 impl<'a> Trial<'a> {
@@ -249,6 +242,18 @@ impl<'a> Trial<'a> {
         }
         answered.join().unwrap();
         self.line.mend();
+    }
+
+    /// Gives the host a new account, because one can change its key only 16 times. Returns the
+    /// recovery code.
+    fn replace_account(&mut self, username: &str) -> Value {
+        let site = self.host.site;
+        self.host.program.kill();
+        fs::remove_dir_all(site.system.profile("alice")).unwrap();
+        site.system.write_password("alice");
+        let code = site.ok("alice", &["register", username])["recovery_code"].take();
+        self.host.restart();
+        code
     }
 
     fn restart(&mut self) {

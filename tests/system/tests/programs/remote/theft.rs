@@ -1,6 +1,7 @@
 //! What a stolen phone cannot do.
 
 use serde_json::{Value, json};
+use telegraph_sdk::profile::Profile;
 use telegraph_service::testing::{shown, text};
 use telegraph_system_tests::remote::Host;
 use telegraph_system_tests::site::password;
@@ -59,12 +60,13 @@ pub(super) fn a_new_key_revokes_the_browsers(host: &mut Host, owner: &Caller, co
     assert_eq!([&owner, &second].map(|it| it.status("GET /api/link")), [401, 200]);
 }
 
-/// Gives alice a new key in a profile. Returns her next recovery code, and all that was printed.
+/// Changes the key of the host's account in a profile. Returns the next code, and all output.
 pub(super) fn change_key(host: &Host, profile: &str, code: &Value, new: &str) -> (Value, String) {
     let code = host.site.file("code", code.as_str().unwrap().as_bytes());
     let new = host.site.file("new", new.as_bytes());
     let files = ["--code-file", text(&code), "--new-password-file", text(&new)];
-    let command = [&["recover", "alice", "--new-key"], &files[..]].concat();
+    let owner = Profile::settings_of(&host.site.system.profile("alice")).unwrap().username.unwrap();
+    let command = [&["recover", owner.as_str(), "--new-key"], &files[..]].concat();
     let output = host.site.system.command(profile, &command);
     assert!(output.status.success(), "{}", shown(&output));
     let mut reply: Value = serde_json::from_slice(&output.stdout).unwrap();
