@@ -64,8 +64,9 @@ service() {
       TELEGRAPH_ADVERTISE: $advertise
       TELEGRAPH_LANGUAGE:
       TELEGRAPH_PUSH_SERVICES:
+      SSL_CERT_DIR: /etc/ssl/certs:/host-certs
     ports: ["$port:$port"]
-    volumes: ["profile-$name:/profile", "/etc/ssl/certs:/etc/ssl/certs:ro"]
+    volumes: ["profile-$name:/profile", "/etc/ssl/certs:/host-certs:ro"]
 YAML
 }
 

@@ -30,6 +30,8 @@ services:
       TELEGRAPH_REMOTE_LISTEN: 0.0.0.0:8200
       TELEGRAPH_BEHIND_PROXY: "on"
       TELEGRAPH_LISTEN: 0.0.0.0:${TELEGRAPH_PEER_PORT:-7100}
+      # Push services are verified by the image's roots, and by those that the host has added.
+      SSL_CERT_DIR: /etc/ssl/certs:/host-certs
       # These are passed on if they are set.
       TELEGRAPH_ADVERTISE:
       TELEGRAPH_LANGUAGE:
@@ -38,8 +40,8 @@ services:
     ports: ["${TELEGRAPH_PEER_PORT:-7100}:${TELEGRAPH_PEER_PORT:-7100}"]
     volumes:
       - profile:/profile
-      # The image has no root certificates, by which push services are verified.
-      - /etc/ssl/certs:/etc/ssl/certs:ro
+      # This must not cover the image's roots: on some hosts, it holds only links to other folders.
+      - "/etc/ssl/certs:/host-certs:ro"
       - ${TELEGRAPH_PASSWORD_FILE:-/dev/null}:${TELEGRAPH_PASSWORD_FILE:-/run/no-password}:ro
 
   caddy:

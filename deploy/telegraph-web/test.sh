@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Follows docs/using/remote-web-ui.md with compose.yml: registration, pairing, a message, restarts, revocation,
-# and further people. It needs no registry: Caddy's image is made from this machine's `caddy`.
+# further people and a backup. It needs no registry: Caddy's image is made from this machine's `caddy`.
 #
 #   deploy/telegraph-web/test.sh PROGRAMS
 set -euo pipefail
@@ -11,12 +11,17 @@ export COMPOSE_PROJECT_NAME=$name TELEGRAPH_TAG=$name TELEGRAPH_CADDY_IMAGE=tele
 export TELEGRAPH_WEB_HOST=localhost TELEGRAPH_WEB_PORT=9443 TELEGRAPH_HTTP_PORT=9080 TELEGRAPH_PEER_PORT=9101
 export TELEGRAPH_PASSWORD_FILE=$scratch/password
 url=https://localhost:$TELEGRAPH_WEB_PORT secrets=''
-export TELEGRAPH_PUSH_SERVICES=off
+# The test's own manager stands in for a push service, so that no real one is called.
+export TELEGRAPH_PUSH_SERVICES=manager:8000
 
 # A copy has none of this machine's own settings and people.
 deploy=$(realpath ..)
 cp compose.yml add-person.sh "$scratch"
 cd "$scratch"
+# These are the host's roots as a container sees them on Fedora.
+mkdir -m 755 roots
+ln -s /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem roots/ca-certificates.crt
+sed -Ei "s|(- \"?)/etc/ssl/certs:|\1$scratch/roots:|" compose.yml
 tool=(docker compose)
 docker compose version >/dev/null 2>&1 || tool=(docker-compose)
 compose() { "${tool[@]}" "$@"; }
@@ -58,7 +63,7 @@ tar -C "$scratch/caddy" -c . |
   docker import --change 'ENV XDG_DATA_HOME=/data XDG_CONFIG_HOME=/config' - "$TELEGRAPH_CADDY_IMAGE"
 
 echo 'a test password' >"$scratch/password"
-"$programs/telegraph-manager" certs init --dir "$scratch/certs"
+"$programs/telegraph-manager" certs init --dir "$scratch/certs" --host manager
 chmod -R a+rX "$scratch"/{certs,password}
 compose up --no-start
 docker run --detach --name "$name" --hostname manager --network "${name}_default" --network-alias manager \
@@ -74,6 +79,14 @@ secrets=$(client browsers pair phone | jq --raw-output '.link | split("=")[1]')
 unlock
 answers 200 request '{"command": "send", "to": "alice", "text": "pineapple"}'
 [[ $(compose logs client) != *token=* && $(docker port "$(compose ps -q client)") != *8200* ]]
+
+# Only a client that has roots gets as far as an unknown issuer. A root of the host counts, too.
+push_fails_with() { [[ $(client browsers) == *"$1"* ]]; }
+answers 200 subscribe '{"endpoint": "https://manager:8000/phone", "keys": {"auth": "BTBZMqHH6r4Tts7J_aSIgg",
+  "p256dh": "BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4"}}'
+eventually push_fails_with UnknownIssuer
+cp --preserve=mode certs/ca.pem roots/
+eventually push_fails_with 'HTTP 4'
 
 compose restart client
 eventually answers 200 root
@@ -112,4 +125,22 @@ sed -i /^bob/d people.txt
 [[ $(docker ps --filter "name=$name" --format '{{.Names}}') != *person-bob* ]]
 eventually answers 200 list
 docker volume rm "${name}_profile-bob"
+
+# Runs the manual's block of commands that has a word, for carol.
+follow_manual() {
+  awk -v RS='```' -v word="$1" 'NR % 2 == 0 && index($0, word)' "$deploy/../docs/using/remote-web-ui.md" |
+    sed "1d; s/NAME/carol/g; s/docker compose/${tool[*]}/g" >commands
+  grep -q "$1" commands
+  bash -e commands
+}
+follow_manual unpause
+answers 200 request '{"command": "send", "to": "alice", "text": "after the backup", "wait": "delivered"}'
+follow_manual 'volume rm'
+compose up --detach person-carol
+eventually answers 200 root
+unlock
+answers 200 list
+[[ $(<answer) == *hello* && $(<answer) != *'after the backup'* ]]
+answers 200 request '{"command": "send", "to": "alice", "text": "after the restore", "wait": "delivered"}'
+[[ $(client read carol) == *'after the restore'* ]]
 echo "the remote web UI works with Compose"
