@@ -52,6 +52,7 @@ stage_tool_tests() {
   need_compiler
   need git git
   need curl curl
+  need jq jq
   need strace strace
   need exiftool libimage-exiftool-perl
   need faketime faketime
