@@ -28,7 +28,7 @@ compose() { "${tool[@]}" "$@"; }
 client() { compose exec -T client /telegraph --json "$@"; }
 
 clean_up() {
-  (($1 == 0)) || compose logs --tail 20 || true
+  (($1 == 0)) || { compose logs --tail 20; head -c 500 "$scratch/answer"; } || true
   docker rm --force --volumes "$name" || true
   compose down --volumes --remove-orphans || true
   docker image rm telegraph{,-manager,-relay,-caddy}:"$name" >/dev/null || true
@@ -133,6 +133,11 @@ follow_manual() {
   grep -q "$1" commands
   bash -e commands
 }
+
+# --apply may have restarted the owner's client, which then waits for its password.
+export TELEGRAPH_PASSWORD_FILE=$scratch/password
+compose up --detach client
+url=${url/carol./} eventually answers 401 root
 follow_manual unpause
 answers 200 request '{"command": "send", "to": "alice", "text": "after the backup", "wait": "delivered"}'
 follow_manual 'volume rm'
@@ -142,5 +147,6 @@ unlock
 answers 200 list
 [[ $(<answer) == *hello* && $(<answer) != *'after the backup'* ]]
 answers 200 request '{"command": "send", "to": "alice", "text": "after the restore", "wait": "delivered"}'
-[[ $(client read carol) == *'after the restore'* ]]
+has_arrived() { [[ $(client read carol) == *'after the restore'* ]]; }
+eventually has_arrived
 echo "the remote web UI works with Compose"
