@@ -89,7 +89,8 @@ fn reference() -> String {
         | key in the file | flag | variable | default | meaning |\n|---|---|---|---|---|"
         .to_owned();
     for Setting { arg, key, flag, variable, is_list, help, default } in settings_of::<Settings>() {
-        let choices: Vec<_> = arg.get_possible_values();
+        let mut choices: Vec<_> = arg.get_possible_values();
+        choices.retain(|choice| !choice.is_hide_set());
         let choices: Vec<&str> = choices.iter().map(|choice| choice.get_name()).collect();
         let value = match arg.get_value_names() {
             Some([name]) if choices.is_empty() => name.to_string(),

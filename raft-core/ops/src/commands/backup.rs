@@ -79,7 +79,8 @@ impl<T: Target> BackupArgs<T> {
         let to = Output { file, recipients };
         // An application's own log may go to standard output.
         let warn = if to.is_standard() { warning } else { warn_of_backup };
-        if !to.is_standard() && !is_backup(&to.file) {
+        // A script may read both streams as one JSON object.
+        if !to.is_standard() && !target.wants_json() && !is_backup(&to.file) {
             warning(
                 "in a directory, `backups` finds only names that end in .backup or .backup.age",
             );

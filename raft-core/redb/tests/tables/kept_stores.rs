@@ -159,6 +159,6 @@ async fn rows_that_raft_never_applied_are_refused() {
     apply(&mut Store::<Office<BUGGY>>::new().directory(&store), &["from before"]).unwrap();
     for _ in 0..2 {
         let refusal = beside(&store, alone(&data)).await.unwrap_err().to_string();
-        assert!(refusal.contains("to import its data"), "{refusal}");
+        assert!(refusal.contains("`raft_core::import`"), "{refusal}");
     }
 }
