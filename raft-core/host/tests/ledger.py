@@ -132,7 +132,7 @@ def import_rows() -> None:
     with contextlib.closing(sqlite3.connect("disk1/ledger.db")) as db, db:
         db.execute("CREATE TABLE postings (reference TEXT, account TEXT, amount INTEGER)")
         db.executemany("INSERT INTO postings VALUES (?, ?, ?)", map(old_row, range(ROWS)))
-    ledger(f"serve {flags(1)}", 1, "raft_core::import")
+    ledger(f"serve {flags(1)}", 2, "raft_core::import")
     shutil.rmtree("disk1/raft")
     ledger("import mistyped.db first.backup", 1, "has no data")
 
