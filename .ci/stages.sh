@@ -433,7 +433,9 @@ need_object_store() {
 stage_object_store() {
   need_object_store
   need nft nftables
-  cargo build --locked --bins --example seats
+  NUMBERS=$(cargo build --locked --bins --example seats --test numbers --message-format json-render-diagnostics |
+    jq --raw-output 'select(.target.name == "numbers") | .executable')
+  export NUMBERS
   timeout --kill-after 60 1500 deploy/kubernetes/tests/object-store.sh "${CARGO_TARGET_DIR:-target}/debug"
 }
 

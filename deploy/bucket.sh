@@ -29,11 +29,13 @@ s3_secrets() { tr ' ' '\n' <<<"${TELEGRAPH_S3:-}" | sed -n 's|.*=/run/secrets/||
 
 # Fails unless the managers of an image can make their backups as the settings say.
 check_backups() {
-  [[ -n ${TELEGRAPH_BACKUP_URL:-}${TELEGRAPH_BACKUP_RECIPIENTS:-} ]] || return 0
+  [[ -n ${TELEGRAPH_BACKUP_URL:-}${TELEGRAPH_BACKUP_RECIPIENTS:-}${TELEGRAPH_BACKUP_LOG_EVERY:-} ]] || return 0
   quietly docker run --rm --network none --user "$(id -u)" --volume "$TELEGRAPH_CERTS:/certs:ro" --workdir /certs "$1" \
     config print --bootstrap-expect 1 --name check --ca ca.pem --cert manager.pem --key manager.key \
+    ${TELEGRAPH_BACKUP_LOG_EVERY:+--backup-dir=/backups "--backup-log-every=$TELEGRAPH_BACKUP_LOG_EVERY"} \
     "--backup-url=${TELEGRAPH_BACKUP_URL:-}" "--backup-recipients=${TELEGRAPH_BACKUP_RECIPIENTS:-}" ||
-    refuse "nothing was changed. Correct --backup-url and --backup-recipients. Before 0.1.2, both must be off" || return
+    refuse "nothing was changed. Correct --backup-url, --backup-recipients and --backup-log-every." \
+      "Before 0.1.3, the last must be off, and before 0.1.2, all three" || return
   [[ -z ${TELEGRAPH_BACKUP_URL:-} ]] || s3_secrets | xargs --no-run-if-empty docker secret inspect >/dev/null ||
     refuse "the Swarm no longer has the bucket's keys: give --s3 FILE again"
 }

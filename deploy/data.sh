@@ -5,10 +5,13 @@
 #   deploy/data.sh backup FILE           writes the newest data to a file on this machine
 #   deploy/data.sh list                  lists the backups of all hosts and of the bucket, the newest last
 #   deploy/data.sh restore FILE [--yes]  goes back to a file on this machine, or to an entry of the list
+#   deploy/data.sh try-restore FILE      loads the same on this machine, and changes nothing
 #   deploy/data.sh recover               shows what is left after the loss of the quorum; with
 #                                        --accept-loss, makes a new cluster from the newest data
 #
 # With --from WORD, backup and recover use only the data of that host, manager or cluster.
+# With --before MOMENT, --until MOMENT or --latest, a restore goes on through the archived log. MOMENT is a
+# position, or a time with its zone. FILE may then also be the bucket's URL, or HOST:/backups.
 # An encrypted backup needs --identity FILE (- is the standard input). That key stays on this machine.
 set -euo pipefail
 shopt -s inherit_errexit
@@ -102,6 +105,14 @@ list() {
   in_parallel "$hosts"$'\n'"${TELEGRAPH_BACKUP_URL:-}" list_at |
     sed -E 's/^(intact|stored) +(\(time unknown, file changed )?(.*)/~\3\t&/' | LC_ALL=C sort | cut -f 2- |
     { grep --text . || refuse "No backup was found. To make one, run: deploy/data.sh backup FILE"; }
+}
+
+# A key that opens nothing must not pass. Scripts read the last line, so only the list goes to the output.
+list_and_open() {
+  list </dev/null | tee "$scratch/list"
+  file=$(awk 'END { print $NF }' "$scratch/list")
+  locate >&2
+  echo "The key opens $file." >&2
 }
 
 # Prints each service with the number of tasks that it gets afterwards.
@@ -200,6 +211,7 @@ start_managers() {
   scale_to <<<"$replicas"
   trap - EXIT
   forget restoring
+  forget restoring-options
   forget replicas
   wait_for_writes
   expected=$(hosted_voters)
@@ -222,6 +234,7 @@ replace_cluster() {
   step "restoring $first-1 on $(host_name "$target")"
   managers_job "${receiver[@]}" --hostname "$first-1" "$(runnable_image "$first")" \
     restore "/data/$now.incoming" --data-dir "/data/restored-$now" >/dev/null
+  remember restoring-options "${moment[*]@Q}${identity:+ --identity ${identity@Q}} "
   remember restoring "$file"
   in_parallel "$hosts" on_volumes reset --restored "restored-$now"
   settle_services
@@ -241,10 +254,10 @@ send_from_here() {
 }
 
 # The key reaches only a container of this machine that has no network.
-decrypt() {
-  [[ $identity == - ]] || exec <"$identity"
+make_plain() {
+  [[ $identity == - ]] || exec <"${identity:-/dev/null}"
   docker run --rm --interactive --network none "${sender[@]:1}" --volume "$scratch:/plain" "$tool" \
-    volume fetch "$path" /plain/decrypted.backup --identity - >/dev/null
+    volume fetch "$path" /plain/plain.backup ${identity:+--identity -} "${moment[@]}"
 }
 
 # Warns if the backup that `sender` has at `path` is of another history than that host's backups.
@@ -253,33 +266,74 @@ compare_history() {
     volume compare "$path" --backup-dir /backups
 }
 
-restore() {
-  local path reading
-  receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$scratch/fetched")")
-  if [[ -f $file ]]; then
-    file=$(realpath "$file")
+locate_here() {
+  file=$(realpath "$file")
+  if [[ -f $file ]] && ((${#moment[@]})); then
+    # The name of the folder shows the history, and the pieces lie within it.
+    send_from_here "$(dirname "$file")"
+    path+=/${file##*/}
+  else
     send_from_here "$file"
-  elif [[ $file == s3://* ]]; then
-    [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || refuse "the stack has no bucket: give deploy/up.sh --backup-url and --s3 first"
+  fi
+}
+
+locate_in_bucket() {
+  [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || refuse "the stack has no bucket: give deploy/up.sh --backup-url and --s3 first"
+  if ((${#moment[@]})); then
+    managers_job "${receiver[@]}" "$tool" volume pack "$file" /files/fetched "${moment[@]}"
+  else
     managers_job "$(this_host)" "$tool" volume compare "$file"
     managers_job "${receiver[@]}" "$tool" volume fetch "$file" /files/fetched >/dev/null
-    send_from_here "$scratch/fetched"
+  fi
+  send_from_here "$scratch/fetched"
+}
+
+locate_at_host() {
+  local bundle=/backups/$now-$RANDOM.outgoing
+  [[ $file/ == *:/backups/* ]] || refuse "$file is neither a file here, nor a HOST:FILE of \`deploy/data.sh list\`"
+  path=${file#*:}
+  holder=$(host_named "${file%%:*}")
+  sender=("$holder" --user 0)
+
+  if ((${#moment[@]})); then
+    job "${sender[@]}" --mount "$(backups_mount)" "$tool" volume pack "$path" "$bundle" "${moment[@]}"
+    carry "$bundle" /files/fetched --remove
+  elif [[ -n $identity || ${words[0]} == try-restore ]]; then
+    job "${sender[@]}" --mount "$(backups_mount)" "$tool" backups "$path" >/dev/null
+    compare_history
+    carry "$path" /files/fetched
   else
-    [[ $file == *:/backups/* ]] || refuse "$file is neither a file here, nor a HOST:FILE of \`deploy/data.sh list\`"
-    path=${file#*:}
-    holder=$(host_named "${file%%:*}")
-    sender=("$holder" --user 0)
-    if [[ -n $identity ]]; then
-      job "${sender[@]}" --mount "$(backups_mount)" "$tool" backups "$path" >/dev/null
-      compare_history
-      carry "$path" /files/fetched
-      send_from_here "$scratch/fetched"
-    fi
+    return 0
   fi
-  if [[ -n $identity ]]; then
-    (decrypt)
-    send_from_here "$scratch/decrypted.backup"
+  send_from_here "$scratch/fetched"
+}
+
+# Makes `file`, up to `moment`, a plain backup that `sender` has at `path`.
+locate() {
+  receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$scratch/fetched")")
+  if [[ -f $file || (-d $file && ${#moment[@]} -gt 0) ]]; then
+    locate_here
+  elif [[ $file == s3://* ]]; then
+    locate_in_bucket
+  else
+    locate_at_host
   fi
+
+  if [[ -n $identity ]] || ((${#moment[@]})); then
+    (make_plain)
+    send_from_here "$scratch/plain.backup"
+  fi
+}
+
+try_restore() {
+  [[ -f $file || $file == *.backup || $file == *.backup.age ]] || ((${#moment[@]})) || moment=(--latest)
+  locate
+  docker run --rm --network none "${sender[@]:1}" --volume "$scratch:/tmp" "$tool" backups "$path" --try-restore
+}
+
+restore() {
+  local reading
+  locate
   reading=(job "${sender[@]}" --mount "$(backups_mount)" "$tool")
   "${reading[@]}" volume check "$path"
   compare_history
@@ -309,11 +363,13 @@ recover() {
   [[ -z ${TELEGRAPH_BACKUP_RECIPIENTS:-} ]] || job "$holder" --mount "$(backups_mount)" "$tool" volume discard "$copy"
 }
 
-words=() from='' identity='' is_confirmed='' accepts_loss='' replicas='' only=''
+words=() moment=() from='' identity='' is_confirmed='' accepts_loss='' replicas='' only=''
 while (($#)); do
   case $1 in
     --from) from=${2:?--from needs a host, a manager or a cluster}; shift ;;
     --identity) identity=${2:?--identity needs the file with your age key}; shift ;;
+    --before | --until) moment+=("$1=${2:?$1 needs a position, or a time with its zone}"); shift ;;
+    --before=* | --until=* | --latest) moment+=("$1") ;;
     --yes) is_confirmed=yes ;;
     --accept-loss) accepts_loss=yes ;;
     -h | --help) usage; exit ;;
@@ -322,8 +378,10 @@ while (($#)); do
   esac
   shift
 done
-[[ ${words[0]:-}/${#words[@]} =~ ^((backup|restore)/2|(list|recover)/1)$ ]] || { usage >&2; exit 2; }
+[[ ${words[0]:-}/${#words[@]} =~ ^((backup|restore|try-restore)/2|(list|recover)/1)$ ]] || { usage >&2; exit 2; }
 file=${words[1]:-}
+[[ ${#moment[@]}/${words[0]} =~ ^(0/.*|1/.*restore)$ ]] ||
+  refuse "only restore and try-restore take --before, --until or --latest, and only one of them" || exit 2
 [[ ${identity:--} == - || -r $identity ]] || refuse "cannot read $identity" || exit 2
 
 check_swarm
@@ -342,14 +400,13 @@ shared=$(shared_name telegraph-manager "$tool" "$hosts" 2>/dev/null) || true
 tool=${shared:-$(names_of telegraph-manager "$tool" | sed -n 1p)}
 voters=$(variables_of "$(voter_services | sed -n 1p)" | sed -n 's/^TELEGRAPH_BOOTSTRAP_EXPECT=//p')
 slots=$(highest_slot)
+scratch=$(mktemp -d)
+trap 'rm -r "$scratch"' EXIT
+# A restore and a recovery have traps of their own.
 case ${words[0]} in
   backup) back_up ;;
-  list) list ;;
-  restore)
-    scratch=$(mktemp -d)
-    trap 'rm -r "$scratch"' EXIT
-    # It has a trap of its own.
-    (restore)
-    ;;
-  recover) recover ;;
+  list) if [[ -n $identity ]]; then list_and_open; else list; fi ;;
+  restore) (restore) ;;
+  try-restore) try_restore ;;
+  recover) (recover) ;;
 esac

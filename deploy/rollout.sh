@@ -149,7 +149,8 @@ check_certificates() {
 check_no_restore() {
   local file
   file=$(recall restoring) || return
-  [[ -z $file ]] || refuse "a restore was interrupted. Finish it first: deploy/data.sh restore ${file@Q}"
+  [[ -z $file ]] ||
+    refuse "a restore was interrupted. Finish it first: deploy/data.sh restore ${file@Q} $(recall restoring-options)"
 }
 
 choose_replicas() {
@@ -245,6 +246,10 @@ apply() (
     for_each_service "$file" "environment: {$name: '${!name}'}" >"$additions/$name.yml"
     parts+=(--compose-file "$additions/$name.yml")
   done
+  if [[ -n ${TELEGRAPH_BACKUP_LOG_EVERY:-} ]]; then
+    only=manager for_each_service "$file" "environment: {TELEGRAPH_BACKUP_LOG_EVERY: '$TELEGRAPH_BACKUP_LOG_EVERY'}" >"$additions/log.yml"
+    parts+=(--compose-file "$additions/log.yml")
+  fi
   if [[ -n ${pause:-} ]]; then
     for_each_service "$file" "deploy: {update_config: {delay: $pause}}" >"$additions/pause.yml"
     parts+=(--compose-file "$additions/pause.yml")

@@ -4,6 +4,7 @@
 #
 #   setup.sh HOST [--port PORT] [--relay-port PORT] [--programs DIR] [--restore FILE|URL [--identity FILE|-]]
 #            [--backup-url s3://BUCKET/PREFIX|off] [--s3 FILE] [--backup-recipients AGE_KEY,...|off]
+#            [--backup-log-every TIME|off] [--before MOMENT|--until MOMENT|--latest]
 #   setup.sh --uninstall
 #
 # HOST is the name or IP address by which people reach this machine. The ports are 8000 and 7443 unless
@@ -12,6 +13,7 @@
 # --restore starts from a backup, on a machine that has your copy of /etc/telegraph and no accounts.
 # --backup-url uploads the backups, with the AWS variables in the file of --s3.
 # --backup-recipients encrypts them. A restore then needs --identity, the private key, which is not stored.
+# --backup-log-every archives the log too. With --before, --until or --latest, --restore goes on through it.
 # --uninstall removes what this command has installed, and keeps keys, accounts, settings and backups.
 set -euo pipefail
 umask 022
@@ -54,6 +56,7 @@ check_arguments() {
   done
   [[ -z $s3_file ]] || read_s3_file
   [[ -z $identity || -n $backup ]] || fail "--identity belongs to --restore" 2
+  [[ ${#moment[@]} == 0 || -n $backup ]] || fail "--before, --until and --latest belong to --restore" 2
 }
 
 # Sets `s3_lines`. This script is installed alone, so it cannot use bucket.sh.
@@ -202,8 +205,9 @@ with_setting() {
 }
 
 configure_backups() {
-  if [[ -n $url$recipients ]]; then
+  if [[ -n $url$recipients$log_every ]]; then
     with_setting backup-url "$url" "\"$url\"" <"$config" |
+      with_setting backup-log-every "$log_every" "\"$log_every\"" |
       with_setting backup-recipients "$recipients" "[\"${recipients//,/\", \"}\"]" >"$scratch/manager.toml"
     telegraph-manager config print --config "$scratch/manager.toml" >/dev/null || fail "the settings were not changed" 2
     update telegraph-manager "$config" "$(<"$scratch/manager.toml")"
@@ -232,10 +236,10 @@ restore() {
   local staged=restored-$$
   [[ -z $(telegraph-manager volume describe "$data") ]] || fail "nothing was restored, because $data has data. To keep it, leave out
 --restore. To give it up, run 'systemctl stop telegraph-manager', and move its contents away"
-  if [[ $backup == s3://* || -n $identity ]]; then
+  if [[ $backup == s3://* || -n $identity${moment[*]} ]]; then
     # Only the name of the original shows its history.
     with_s3 telegraph-manager volume compare "$backup"
-    with_s3 telegraph-manager volume fetch "$backup" "$scratch/fetched.backup" ${identity:+"--identity=$identity"} >/dev/null
+    with_s3 telegraph-manager volume fetch "$backup" "$scratch/fetched.backup" ${identity:+"--identity=$identity"} "${moment[@]}"
     backup=$scratch/fetched.backup
   fi
   telegraph-manager volume check "$backup"
@@ -286,6 +290,7 @@ start_services() {
 }
 
 host='' port='' relay_port='' programs='' backup='' uninstalls='' identity='' url='' recipients='' s3_file=''
+log_every='' moment=()
 while (($#)); do
   case $1 in
     --port) port=${2:?--port needs a number}; shift ;;
@@ -295,6 +300,9 @@ while (($#)); do
     --identity) identity=${2:?--identity needs the file with your age key}; shift ;;
     --backup-url) url=${2:?--backup-url needs s3://BUCKET/PREFIX or off}; shift ;;
     --backup-recipients) recipients=${2:?--backup-recipients needs age keys or off}; shift ;;
+    --backup-log-every) log_every=${2:?--backup-log-every needs a time such as 10s, or off}; shift ;;
+    --before | --until) moment+=("$1=${2:?$1 needs a position, or a time with its zone}"); shift ;;
+    --before=* | --until=* | --latest) moment+=("$1") ;;
     --s3) s3_file=${2:?--s3 needs a file}; shift ;;
     --uninstall) uninstalls=yes ;;
     -h | --help) usage; exit ;;
@@ -302,7 +310,7 @@ while (($#)); do
   esac
   shift
 done
-[[ -z $uninstalls || -z $host$port$relay_port$programs$backup$identity$url$recipients$s3_file ]] ||
+[[ -z $uninstalls || -z $host$port$relay_port$programs$backup$identity$url$recipients$s3_file$log_every${moment[*]} ]] ||
   fail "--uninstall takes no other argument" 2
 [[ -n $uninstalls ]] || check_arguments
 ((EUID == 0)) || fail "run this as root"
@@ -310,7 +318,8 @@ done
 [[ -z $uninstalls ]] || { uninstall; exit; }
 if [[ -n $backup && $backup != s3://* ]]; then
   backup=$(realpath -m -- "$backup")
-  [[ -f $backup ]] || fail "$backup is no file. 'telegraph-manager backups DIR' lists the backups of a directory" 2
+  [[ -f $backup || (-d $backup && ${#moment[@]} -gt 0) ]] ||
+    fail "$backup is no file. 'telegraph-manager backups DIR' lists the backups of a directory" 2
 fi
 [[ -z $backup || -e $config ]] || fail "first put your copy of $etc in its place: people trust only the keys in it"
 if [[ -e $config ]]; then check_earlier_run; else check_first_run; fi

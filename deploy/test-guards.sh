@@ -150,6 +150,18 @@ test_each_layout_pins_all_its_voters() {
   done
 }
 
+test_a_moment_that_cannot_be_reached_stops_no_manager() {
+  mock_job() { [[ $* != *'volume pack '*'--before=2027-01-02 14:05Z' ]] || { echo 'a piece is missing' >&2; return 1; }; }
+  export -f mock_job
+  export TELEGRAPH_BACKUP_URL=s3://bucket
+  local place
+  for place in b:/backups s3://bucket; do
+    ends 1 '^a piece is missing$' "$work/data.sh" restore "$place" --before '2027-01-02 14:05Z' --yes
+  done
+  ends 2 'only one of them' "$work/data.sh" restore b:/backups --latest --until T1-I2
+  ends 2 'only restore' "$work/data.sh" recover --before T1-I2
+}
+
 test_a_restore_starts_a_majority_and_fails_while_writes_are_held() {
   mkdir "$work/held"
   cp "$work"/*.sh "$work/held"

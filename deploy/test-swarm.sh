@@ -8,7 +8,7 @@
 # three hosts, which it creates on this machine as root. --programs tests programs that exist already,
 # instead of the images that `build-image.sh` has built. After --within, no further drill begins.
 # With TELEGRAPH_OTHER_IMAGE set to the image of another version, rolling_update mixes the two.
-# The drill `bucket` needs minio, age-keygen, openssl and curl.
+# The drills `bucket` and `bad_hour` need minio, age-keygen, openssl and curl.
 set -euo pipefail
 if ! docker info >/dev/null 2>&1; then
   echo "no Docker engine runs here, so nothing was tested" >&2
@@ -29,7 +29,7 @@ source "$deploy/tests/minio.sh"
 
 kind=drill chosen=() is_json=''
 quick='forms rolling_update restart wiped_volume killed_leader no_names moved_client'
-quick+=' former_volume long_start busy_host scheduled_backup deaf_version guards bucket'
+quick+=' former_volume long_start busy_host scheduled_backup deaf_version guards bucket bad_hour'
 while (($#)); do
   case $1 in
     --all) chosen=($(compgen -A function drill_ | sed 's/^drill_//')) ;;

@@ -4,6 +4,7 @@
 #   deploy/up.sh [--stack FILE] [--managers NUMBER] [--no-people] [--registration open|invite|closed]
 #                [--publish PORT] [--address HOST[:PORT],...|off] [--relay HOST[:PORT],...|off] [--force]
 #                [--backup-url s3://BUCKET/PREFIX|off] [--s3 FILE] [--backup-recipients AGE_KEY,...|off]
+#                [--backup-log-every TIME|off]
 #
 # Creates what is missing: a Swarm, the images, a certificate authority. If there are several hosts,
 # first join them, give them zones (docs/operating/swarm.md), and choose a stack file for them.
@@ -17,6 +18,7 @@
 # --address       is where people reach the published port, for their links; by default at the relays.
 # --backup-url    uploads the scheduled backups, with the AWS variables in the file of --s3.
 # --backup-recipients  encrypts all backups to these public keys (docs/operating/backups.md).
+# --backup-log-every   archives the log between the backups, so that any moment can be restored.
 # --force         changes all zones at once and without checks, although that may cost the quorum.
 #
 # Later calls, on any manager of the Swarm, keep all but --no-people and --force.
@@ -34,6 +36,7 @@ while (($#)); do
     --registration) export TELEGRAPH_REGISTRATION=${2:?--registration needs open, invite or closed}; shift ;;
     --backup-url) export TELEGRAPH_BACKUP_URL=${2:?--backup-url needs s3://BUCKET/PREFIX or off}; shift ;;
     --backup-recipients) export TELEGRAPH_BACKUP_RECIPIENTS=${2:?--backup-recipients needs age keys or off}; shift ;;
+    --backup-log-every) export TELEGRAPH_BACKUP_LOG_EVERY=${2:?--backup-log-every needs a time such as 10s, or off}; shift ;;
     --s3) s3_file=${2:?--s3 needs a file}; shift ;;
     --managers)
       [[ ${2:-} =~ ^([1-9]|1[0-5])$ ]] || { echo "--managers needs a number from 1 to 15, such as 3" >&2; exit 2; }
@@ -64,7 +67,7 @@ done
 
 former_port=$(settings | sed -n 's/^TELEGRAPH_PUBLIC_PORT=//p') || check_swarm
 recall_settings
-for name in TELEGRAPH_BACKUP_{URL,RECIPIENTS}; do [[ ${!name:-} != off ]] || export "$name="; done
+for name in TELEGRAPH_BACKUP_{URL,RECIPIENTS,LOG_EVERY}; do [[ ${!name:-} != off ]] || export "$name="; done
 [[ ${TELEGRAPH_REGISTRATION:-open} =~ ^(open|invite|closed)$ ]] ||
   refuse "--registration needs open, invite or closed" || exit 2
 : "${stack_file:=$(last_stack_file)}"

@@ -87,6 +87,20 @@ groups:
         annotations:
           summary: Backups do not reach the bucket. `telegraph-manager status` gives the reason.
           runbook: "\"Uploads fail\""
+      - alert: LogArchiveBehind
+        expr: max by (location) (telegraph_unarchived_seconds) > scalar(2 * max(telegraph_log_archive_period_seconds) + 60)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A restore from the {{ $labels.location }} would lose the last {{ $value | humanizeDuration }}."
+          runbook: "\"The archived log is behind\""
+      - alert: TaskFailing
+        expr: raft_task_failing{task!="upload"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The task {{ $labels.task }} keeps failing at {{ $labels.instance }}."
+          runbook: "\"A background task fails\""
       - alert: ReplicaDiffers
         expr: raft_replica_differs == 1 or raft_replica_fenced == 1
         labels: {severity: critical}

@@ -216,3 +216,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="RelayAway"}', value: 1}
           - {labels: '{alertname="NoPublishedPort"}', value: 1}
+
+  - name: the archived log keeps up, and then its store goes away
+    interval: 1m
+    input_series:
+      - {series: 'raft_is_leader{instance="a"}', values: '1x30'}
+      - {series: 'telegraph_log_archive_period_seconds{instance="a"}', values: '10x30'}
+      - {series: 'telegraph_unarchived_seconds{instance="a", location="bucket"}', values: '11x9 60+60x20'}
+      - {series: 'raft_task_failing{instance="a", task="upload-log"}', values: '0x9 1x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 28m
+        exp_samples:
+          - {labels: '{alertname="LogArchiveBehind"}', value: 1}
+          - {labels: '{alertname="TaskFailing"}', value: 1}

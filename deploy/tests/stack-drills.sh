@@ -223,6 +223,27 @@ drill_bucket() {
   echo "the stack and all volumes were lost, and an encrypted backup in MinIO brought the accounts back"
 }
 
+drill_bad_hour() {
+  own_stack bad-hour
+  local position key=(--identity "$created/archive/identity")
+  "$deploy/up.sh" --no-people --managers 1
+  start_minio "$created/archive" http "$(gateway_of docker_gwbridge)"
+  "$deploy/up.sh" --no-people --backup-url "$bucket" --s3 "$created/archive/s3.env" --backup-recipients "$recipient" \
+    --backup-log-every 1s
+  manager backup --scheduled
+  bring_online alice
+  remove container "$people" --all
+  position=$(manager backup /backups/mark.backup.age | grep -oE 'T[0-9]+-I[0-9]+')
+  manager account delete alice --yes --reason mistake
+
+  wait_until "the deletion to be archived" says "no accounts" "$deploy/data.sh" try-restore "$bucket" "${key[@]}"
+  says "The key opens" "$deploy/data.sh" list "${key[@]}"
+  says " 1 account" "$deploy/data.sh" try-restore "$(host_name "$(this_host)"):/backups" --until "$position" "${key[@]}"
+  "$deploy/data.sh" restore --yes "$bucket" --until "$position" "${key[@]}"
+  says alice manager account list
+  echo "an account was deleted, and the archived log in MinIO brought it back"
+}
+
 # What a second host or a change by hand could undo.
 drill_guards() {
   own_stack guards

@@ -233,6 +233,7 @@ pub mod metric {
     pub use raft_core_metrics::{Family, Kind, Series};
 
     pub use crate::node::health::{StorageHealth, StoredVersions};
+    pub use crate::runtime::task_errors::TaskErrors;
     pub use crate::telemetry::metrics::build::{build, set_build};
 }
 

@@ -340,6 +340,7 @@ impl Node {
             status: &self.status(),
             metrics: &running.observer.metrics,
             low_disk: &running.observer.low_disk,
+            task_errors: &running.observer.task_errors,
             log: running.log.stats(),
             time_gap_ms: self.log_time().map_or(0, |time| time.gap_ms),
             purged_index: running.log.state().purged.map_or(0, |purged| purged.index),

@@ -1,6 +1,7 @@
 //! Foundations that every part of a node runs on.
 //!
 //! - `tasks.rs`: the tasks of a node, and how they end; `fatal_error.rs`: why they end early.
+//! - `task_errors.rs`: failures after which a task tries again.
 //! - `blocking.rs`: threads for blocking work, and their absence in a simulation.
 //! - `ownership.rs`: whether a directory still belongs to this node.
 //! - `clock.rs`, `random.rs`: time and randomness, which tests replace.
@@ -15,4 +16,5 @@ pub(crate) mod fatal_error;
 pub(crate) mod ownership;
 pub(crate) mod planted;
 pub(crate) mod random;
+pub(crate) mod task_errors;
 pub(crate) mod tasks;

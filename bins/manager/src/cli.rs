@@ -20,9 +20,10 @@ use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcomm
 use clap_complete::Shell;
 use raft_core::error::{StartError, StopReason};
 use raft_core_ops::admin::query::is_unreachable;
+use raft_core_ops::cli::variables;
 use raft_core_ops::commands::{self, BACKUPS_PATH};
 use telegraph_input::any_case;
-use telegraph_service::operator::particulars::MANAGER;
+use telegraph_service::operator::particulars::{MANAGER, load};
 use telegraph_service::probe::ProbeError;
 use telegraph_service::{ManagerError, troubleshooting};
 
@@ -86,8 +87,19 @@ impl Program {
             let words = std::env::args_os();
             command().get_matches_from(words.filter(|word| !HELP.iter().any(|flag| word == flag)))
         });
+        // The others are often called by scripts, which have further variables of their own.
+        if let Some(("serve" | "doctor" | "backup", flags)) = matches.subcommand()
+            && !matches!(flags.try_get_one("json"), Ok(Some(&true)))
+        {
+            variables::warn_of_typos("telegraph-manager", "TELEGRAPH_", &variables_of(&command()));
+        }
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
+}
+
+fn variables_of(command: &clap::Command) -> Vec<String> {
+    let own = command.get_arguments().filter_map(|it| Some(it.get_env()?.to_str()?.to_owned()));
+    own.chain(command.get_subcommands().flat_map(variables_of)).collect()
 }
 
 fn with_backup_dir(backups: clap::Command) -> clap::Command {
@@ -179,7 +191,7 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Member(command) => member::run(command).await,
         Command::Roster(command) => Box::pin(roster::run(command)).await,
         Command::Upgrade(command) => roster::upgrade(command).await,
-        Command::Common(command) => command.run(&MANAGER).await,
+        Command::Common(command) => command.run(&MANAGER, &load).await,
         Command::Account(command) => account::run(command).await,
         Command::Compact(socket) => compact::run(&socket).await,
         Command::Volume(command) => Box::pin(volume::run(command)).await,

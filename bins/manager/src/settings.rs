@@ -219,6 +219,10 @@ pub(crate) struct Settings {
     /// Time between scheduled backups, at least 1m [default: 1d].
     #[arg(long, env = "TELEGRAPH_BACKUP_EVERY", value_name = "TIME")]
     pub(crate) backup_every: Option<DurationFlag>,
+    /// Also archive the log at this interval, such as 10s, so that `restore` can reach any moment
+    /// between the backups.
+    #[arg(long, env = "TELEGRAPH_BACKUP_LOG_EVERY", value_name = "TIME")]
+    pub(crate) backup_log_every: Option<DurationFlag>,
     /// Number of scheduled backups to keep [default: 7].
     #[arg(long, env = "TELEGRAPH_BACKUP_KEEP", value_name = "NUMBER")]
     pub(crate) backup_keep: Option<usize>,
@@ -306,6 +310,7 @@ impl Settings {
             backup_url: self.backup_url.or(other.backup_url),
             backup_recipients: or(self.backup_recipients, other.backup_recipients),
             backup_every: self.backup_every.or(other.backup_every),
+            backup_log_every: self.backup_log_every.or(other.backup_log_every),
             backup_keep: self.backup_keep.or(other.backup_keep),
             wait_for_restore: self.wait_for_restore.or(other.wait_for_restore),
             log_format: self.log_format.or(other.log_format),

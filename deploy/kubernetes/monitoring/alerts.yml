@@ -84,6 +84,20 @@ groups:
         annotations:
           summary: An upload has failed, or the bucket has no current backup.
           action: Run `status`, whose line `upload` gives the reason.
+      - alert: LogArchiveBehind
+        expr: max by (location) (host_unarchived_seconds{job="seats"}) > scalar(2 * max(host_log_archive_period_seconds{job="seats"}) + 60)
+        for: 2m
+        labels: {severity: warning, job: seats}
+        annotations:
+          summary: "A restore from the {{ $labels.location }} would lose the last {{ $value | humanizeDuration }}."
+          action: Run `status`, whose line `upload-log` or `backup-log` gives the reason.
+      - alert: TaskFailing
+        expr: raft_task_failing{job="seats", task!="upload"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The task {{ $labels.task }} keeps failing at {{ $labels.instance }}."
+          action: Run `status`, whose line of that name gives the reason.
       # With a bucket, only uploads count. The limit suits daily backups; set it to twice `--backup-every`.
       - alert: BackupMissing
         expr: time() - (max(host_last_upload_timestamp_seconds{job="seats"}) or max(host_last_backup_timestamp_seconds{job="seats"})) > 2 * 86400

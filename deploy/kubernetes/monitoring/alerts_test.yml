@@ -170,3 +170,20 @@ tests:
         eval_time: 50h
         exp_samples:
           - {labels: '{alertname="BackupMissing"}', value: 1}
+
+  - name: the archived log keeps up, and then its store goes away
+    interval: 1m
+    input_series:
+      - *leader
+      - {series: 'host_log_archive_period_seconds{job="seats", instance="a"}', values: '10x30'}
+      - {series: 'host_unarchived_seconds{job="seats", instance="a", location="bucket"}', values: '11x9 60+60x20'}
+      - {series: 'raft_task_failing{job="seats", instance="a", task="upload-log"}', values: '0x9 1x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 28m
+        exp_samples:
+          - {labels: '{alertname="LogArchiveBehind"}', value: 1}
+          - {labels: '{alertname="TaskFailing"}', value: 1}

@@ -4,13 +4,15 @@
 #   deploy/kubernetes/tests/object-store.sh PROGRAMS [CASE...]
 #
 # The cases mostly wait for the next minute, so they run at once, each with its own network and store.
+# The case `any_position` needs NUMBERS, the program that tests/slow/tests/numbers.rs builds.
 # shellcheck source-path=SCRIPTDIR disable=SC2317 # The functions are called by their names.
 set -euo pipefail
 if [[ ! -x ${1:-}/examples/seats ]]; then
-  sed -n '2,6s/^# \?//p' "$0" >&2
+  sed -n '2,7s/^# \?//p' "$0" >&2
   exit 2
 fi
 source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/archived-log.sh"
 url=s3://backups/service
 
 # Starts a cluster of one node. Its certificate is in the default place.
@@ -30,43 +32,52 @@ upload_problem() { seats status --json | jq --raw-output '.members[].observation
 # Prints the index of the purchase. Takes a name, and options of curl.
 buy() { call v1/commands --json @- "${@:2}" <<<"{\"Buy\": {\"name\": \"$1\"}}" | grep -oP -- '-I\K\d+'; }
 
+large_piece() { s3 backups | sed 's/<Key>/\n/g' | grep -E '<Size>[0-9]{8}' | cut -d '<' -f 1; }
+
 case_large_backup() {
-  local index object
+  local object plan
+  age-keygen -o second.key
+  plan=(--backup-url "$url" --backup-every 360d --backup-log-every 1h --backup-recipients "$recipient,$(age-keygen -y second.key)")
   serve
   buy alice
+  crash seats
+  serve "${plan[@]}"
+  eventually says 'made a backup' cat seats.log
+  object=$(backup_with seats "$url" 0)
+  crash seats
+  serve
   # These names are too long for a seat, but they stay in the log.
-  for _ in {1..30}; do buy "$(openssl rand -hex 450000)" >/dev/null; done
-  index=$(buy bob)
+  for _ in {1..17}; do buy "$(openssl rand -hex 450000)" >/dev/null; done
+  buy bob
   crash seats
 
   echo "The network stalls within the upload, and the node is killed."
   nft 'add table ip stall; add chain ip stall in { type filter hook input priority 0; }
-    add rule ip stall in tcp dport 9100 quota over 20 mbytes counter drop'
-  serve_with_uploads --backup-recipients "$recipient"
+    add rule ip stall in tcp dport 9100 quota over 10 mbytes counter drop'
+  serve "${plan[@]}"
   eventually says 'packets [1-9]' nft list table ip stall
   crash seats
   nft delete table ip stall
   says '<UploadId>' s3 'backups?uploads='
-  says '^$' objects
-  refuses 'no backup' seats backups "$url"
+  says '^$' large_piece
 
-  echo "The next upload has several parts, and the age program opens it with either key."
-  age-keygen -o second.key
-  serve_with_uploads --backup-recipients "$recipient,$(age-keygen -y second.key)"
-  eventually backup_with seats "$url" "$index"
+  echo "The next upload has two parts, and the age program opens it with either key."
+  serve "${plan[@]}"
+  eventually large_piece
   crash seats
-  object=$(backup_with seats "$url" "$index")
-  says '"[0-9a-f]{32}-[3-9]"' s3 "$object" --output object --dump-header -
+  says '"[0-9a-f]{32}-2"' s3 "backups/$(large_piece)" --output piece --dump-header -
+  age --decrypt --identity second.key --output plain.piece piece
+  (($(stat --format %s plain.piece) > 15000000))
+  s3 "$object" --output object
   says '^0$' grep -c alice object
   age --decrypt --identity second.key --output plain.backup object
-  (($(stat --format %s plain.backup) > 20000000))
-  says '"alice","bob"' seats dump --backup plain.backup
+  says '"alice"' seats dump --backup plain.backup
 
   echo "A restore needs the key and the store's CA, and no temporary directory."
   rm -r data
   refuses identity seats restore "$object"
   refuses '[Cc]ertificate' env -u AWS_CA_BUNDLE seats restore "$object" --identity backup.key
-  TMPDIR=/nonexistent seats restore "$object" --identity backup.key
+  TMPDIR=/nonexistent seats restore "$object" --latest --identity backup.key
   serve
   says '^alice bob$' holders
 }
@@ -198,12 +209,13 @@ declare -A process
 for name in "${cases[@]}"; do
   mkdir "$work/$name"
   # The examples come last, because one of them is called `echo`.
-  env -i "PATH=$programs:$PATH:$programs/examples" "HOME=$work/$name" \
+  env -i "PATH=$programs:$PATH:$programs/examples" "HOME=$work/$name" "NUMBERS=${NUMBERS:-}" "SEED=${SEED:-$RANDOM}" \
     unshare --net --pid --kill-child --mount-proc "$0" "$programs" "$name" &>"$work/$name.log" &
   process[$name]=$!
 done
 for name in "${cases[@]}"; do
   if wait "${process[$name]}"; then
+    sed -n 's/^measured: /        /p' "$work/$name.log"
     echo "passed  $SECONDS s  $name"
   else
     cat "$work/$name.log"

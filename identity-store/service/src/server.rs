@@ -210,10 +210,10 @@ impl Manager {
         tasks.spawn_fallible("presence", worker.run(stop.clone()));
         let reporting = report_health(edge.clone(), health.clone(), stop.clone());
         tasks.spawn_finite("the readiness reporter", reporting);
-        let renewing = renew_certificate(edge.api.node.watch_tls(), https.clone(), stop.clone());
+        let renewing = renew_certificate(edge.api.node.clone(), https.clone(), stop.clone());
         tasks.spawn_finite("the certificate reloader", renewing);
         let plan = edge.api.backups.clone();
-        let making = backups::run(plan, edge.api.node.clone(), Arc::clone(&edge.metrics));
+        let making = backups::run(plan, edge.api.node.clone());
         let making = stop.clone().run_until_cancelled_owned(making);
         tasks.spawn_finite("backups", async { making.await.unwrap_or_default() });
         let (sender, refusal) = watch::channel(None);

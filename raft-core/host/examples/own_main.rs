@@ -58,6 +58,7 @@ async fn serve(operator: &Operator, settings: Settings, step: u64) -> Result<Exi
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let operator = Operator::new("tally").invoked_as("own_main cluster").with_protocol::<Tally>();
+    let operator = operator.with_trial(async |node, _| Ok(node.start::<Tally>().await?));
     match operator.parse() {
         Cli::Cluster(command) => operator.run(command).await,
         Cli::Serve { step, cluster } => {

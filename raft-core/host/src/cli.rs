@@ -101,7 +101,8 @@ async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Re
             let mut of = particulars::of(program, application.backup_content());
             of.warn_of_backup =
                 |text| tracing::warn!(target: "raft_core_host::cli::data", "{text}");
-            return Box::pin(command.run(&of)).await;
+            let load = |trial| inspect::load(application, trial);
+            return Box::pin(command.run(&of, &load)).await;
         }
         Command::Openapi => output::line(&application.document()),
     }

@@ -19,7 +19,6 @@ mod gateway;
 mod host;
 mod logging;
 mod parts;
-mod replay;
 mod sample;
 mod server;
 mod service;

@@ -45,6 +45,7 @@ struct Server {
     http: Listener,
     connections: TaskTracker,
     _renewal: AbortOnDropHandle<()>,
+    _tokens: AbortOnDropHandle<()>,
     _threads: ClientThreads,
 }
 
@@ -96,7 +97,6 @@ impl<'a> Process<'a> {
         launch.set_log_filter = logging::set_filter;
         let tokens = Tokens::open(settings.tokens()?, application.scopes());
         let tokens = Arc::new(tokens.map_err(|error| WrongSettings(format!("{error:#}")))?);
-        tokio::spawn(Arc::clone(&tokens).follow());
         let address = settings.rest_listen()?;
         Ok(Process { application, flags, settings, launch, tokens, address })
     }
@@ -109,6 +109,10 @@ impl<'a> Process<'a> {
 
         let (life, make_router) = launch.start(|node| application.start(node, self.flags)).await?;
         let node = &life.replica.node;
+        // A token may have been revoked during a long start.
+        tokio::task::block_in_place(|| self.tokens.reload());
+        let following = Arc::clone(&self.tokens).follow(node.task_errors().clone());
+        let tokens = AbortOnDropHandle::new(tokio::spawn(following));
         let document = application.document();
         let gateway = Gateway::new(&life.replica, &self.tokens, settings, self.flags, document);
 
@@ -131,7 +135,14 @@ impl<'a> Process<'a> {
         if settings.cluster.dev {
             output::line(&format!("Serving http://{address} with --data-dir {data_dir}"));
         }
-        Ok(Server { life, http, connections, _renewal: renewal, _threads: threads })
+        Ok(Server {
+            life,
+            http,
+            connections,
+            _renewal: renewal,
+            _tokens: tokens,
+            _threads: threads,
+        })
     }
 }
 
@@ -170,7 +181,11 @@ impl Server {
 async fn renew_certificate(node: Node, http: Listener) {
     let mut in_force = node.watch_tls();
     while in_force.changed().await.is_ok() {
-        match in_force.borrow_and_update().as_ref().map(server_config_with_tls12) {
+        let renewed = in_force.borrow_and_update().as_ref().map(server_config_with_tls12);
+        if let Some(renewed) = &renewed {
+            node.task_errors().record("https-reload", "renew the HTTPS certificate", renewed);
+        }
+        match renewed {
             Some(Ok(tls)) => http.replace_certificate(tls),
             Some(Err(error)) => tracing::error!(
                 %error,

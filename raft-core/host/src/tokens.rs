@@ -9,6 +9,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use raft_core::metric::TaskErrors;
 use raft_core_disk::{Disk as _, RealDisk, replace, text};
 use sha2::{Digest as _, Sha256};
 use tokio::task::spawn_blocking;
@@ -110,20 +111,19 @@ impl Tokens {
     }
 
     /// Follows the file for ever.
-    pub(crate) async fn follow(self: Arc<Self>) {
-        let mut reported = None;
+    pub(crate) async fn follow(self: Arc<Self>, errors: TaskErrors) {
         while let Tokens::File { .. } = *self {
             tokio::time::sleep(RELOAD_PAUSE).await;
             let tokens = Arc::clone(&self);
             let Ok(error) = spawn_blocking(move || tokens.reload()).await else { return };
-            if error.is_some() && error != reported {
+            let reloaded = error.map_or(Ok(()), Err);
+            if let Some(error) = errors.record("tokens", "reload some tokens", &reloaded) {
                 tracing::error!(
                     error,
                     "failed to reload some tokens, so their callers are refused; correct the \
                      token file"
                 );
             }
-            reported = error;
         }
     }
 

@@ -4,3 +4,4 @@ pub mod assembly;
 pub mod confirmation;
 pub mod output;
 pub mod signals;
+pub mod variables;

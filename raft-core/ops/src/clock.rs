@@ -16,3 +16,8 @@ pub fn utc(unix_ms: u64) -> DateTime<Utc> {
     let time = i64::try_from(unix_ms).ok().and_then(DateTime::from_timestamp_millis);
     time.unwrap_or(DateTime::<Utc>::MAX_UTC)
 }
+
+/// Writes a time as `--until` takes it, with milliseconds if it has any.
+pub(crate) fn stamp(unix_ms: u64) -> String {
+    utc(unix_ms).to_rfc3339_opts(chrono::SecondsFormat::AutoSi, true)
+}

@@ -12,6 +12,7 @@ mod maintenance;
 pub mod member;
 pub mod particulars;
 pub mod restore;
+mod try_restore;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -20,10 +21,15 @@ use clap::Subcommand;
 use telegraph_proto::admin::change_request::Change;
 
 use crate::backup::source::IdentityFlag;
+use crate::backup::trial::Load;
 use crate::commands::backup::BackupArgs;
 use crate::commands::member::ChangeArgs;
 use crate::commands::particulars::{Destination, Particulars, Target};
 use crate::commands::restore::{RecoverArgs, RestoreArgs};
+use crate::commands::try_restore::TrialFlags;
+
+/// Beginning of the ids of flags that make a command do something else.
+pub const ACTION: &str = "action:";
 
 /// Id of the argument of `backups`, whose default each program takes from its `--backup-dir`.
 pub const BACKUPS_PATH: &str = "backups_path";
@@ -43,11 +49,13 @@ pub enum Command<T: Target, D: Destination> {
     /// with 1 if one is damaged, or if there is none.
     Backups {
         /// A backup, or a directory or s3://BUCKET/PREFIX to search for *.backup and *.backup.age.
-        /// An object in a bucket is verified only if you name it.
+        /// Of a bucket, only an object that you name is verified, or with --identity the newest.
         #[arg(value_name = "PATH")]
         backups_path: PathBuf,
         #[command(flatten)]
         identity: IdentityFlag,
+        #[command(flatten)]
+        trial: TrialFlags,
         /// Print one JSON object per backup.
         #[arg(long)]
         json: bool,
@@ -78,14 +86,18 @@ pub enum Command<T: Target, D: Destination> {
 
 impl<T: Target, D: Destination> Command<T, D> {
     /// Runs the command. It may block, which delays nothing: the process does no other work.
-    pub async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
+    pub async fn run(self, of: &Particulars, load: Load<'_>) -> anyhow::Result<ExitCode> {
         match self {
             Self::Transfer { member, how } => {
                 how.make(of, Change::Transfer(member.unwrap_or_default())).await
             }
             Self::Backup(args) => args.run(of).await,
-            Self::Backups { backups_path, identity, json } => {
-                backups::list(of, &backups_path, identity.read(&backups_path)?, json).await
+            Self::Backups { backups_path, identity, trial, json } => {
+                let identity = identity.read(&backups_path)?;
+                if trial.try_restore {
+                    return Box::pin(trial.run(of, load, &backups_path, identity, json)).await;
+                }
+                Box::pin(backups::list(of, &backups_path, identity, json)).await
             }
             Self::Restore(args) => Box::pin(args.run(of)).await,
             Self::Recover(args) => Box::pin(args.run(of)).await,

@@ -10,8 +10,10 @@ use telegraph_proto::raft as proto;
 use tonic::Status as Refusal;
 
 use crate::consensus::Engine;
+use crate::runtime::blocking::spawn_blocking;
 use crate::state_machine::MachineError;
 use crate::storage::replies::ReplyStore;
+use crate::storage::replies::earlier::EarlierReplies;
 use crate::storage::snapshot::file::OpenSnapshot;
 use crate::storage::snapshot::offer::SnapshotOffers;
 
@@ -37,7 +39,15 @@ impl Engine {
     /// Purges log entries that a snapshot contains, until the engine stops.
     pub(crate) async fn compact(&self) {
         let log = (&**self.log.store(), &self.progress.volume);
-        self.compaction.run(&self.raft, log, &self.observer.low_disk, self.summary()).await;
+        self.compaction
+            .run(
+                &self.raft,
+                log,
+                &self.observer.low_disk,
+                &self.observer.task_errors,
+                self.summary(),
+            )
+            .await;
     }
 
     /// Runs a blocking method of the reply store, if there is one.
@@ -45,6 +55,12 @@ impl Engine {
         if let Some(store) = &self.progress.store {
             store.in_background(method).await;
         }
+    }
+
+    /// Returns the replies to all commands that were applied by now, as far as they are kept.
+    pub(crate) async fn replies_for_backup(&self) -> Option<EarlierReplies> {
+        let store = self.progress.store.clone()?;
+        spawn_blocking(move || store.for_backup()).await.ok()?
     }
 
     /// Writes the buffered replies, if there are any.

@@ -346,11 +346,14 @@ impl ClusterJoiner {
         let found = others.filter_map(|id| self.registry.addresses(id).into_iter().next());
         let found: Vec<String> = found.collect();
         if found == *kept {
+            self.engine.observer().task_errors.clear("address-cache");
             return true;
         }
         // The file may be in the data directory, which must not change once the node has stopped.
         let discovery = discovery.clone();
         let (stored, found) = blocking(move || (discovery.remember_blocking(&found), found)).await;
+        let errors = &self.engine.observer().task_errors;
+        errors.record("address-cache", "save the members' addresses", &stored);
         match &stored {
             Ok(()) => *kept = found,
             Err(error) => tracing::warn!(

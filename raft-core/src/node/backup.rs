@@ -15,8 +15,7 @@ use crate::runtime::tasks::blocking;
 use crate::storage::disk_space::WaterMarks;
 use crate::storage::offline::backup::{BackupSummary, backup_snapshot, read_head};
 use crate::storage::offline::error::{BackupError, OfflineError};
-use crate::storage::offline::pending::{BackupSource, PendingBackup, is_unused};
-use crate::storage::replies::ReplyStore;
+use crate::storage::offline::pending::{BackupSource, PendingBackup, bytes_after, is_unused};
 use crate::storage::snapshot::file::OpenSnapshot;
 use crate::types::read_level::ReadLevel;
 
@@ -109,8 +108,37 @@ impl Node {
         confirmed: Result<Position, ReadError>,
         image: Option<OpenSnapshot>,
     ) -> Result<PendingBackup, BackupError> {
-        self.running.engine.with_replies(ReplyStore::write).await;
-        let source = BackupSource {
+        let source = self.backup_source(confirmed).await;
+        let opened = spawn_blocking(move || source.open(image)).await;
+        Ok(opened.map_err(|_| OperatorError::Stopped(self.reason()))??)
+    }
+
+    /// Returns the size of the applied entries after a position, or `None` if the log cannot
+    /// continue from there. Blocks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn applied_bytes_after(&self, after: Position) -> Option<u64> {
+        bytes_after(&*self.running.log, after, self.status().applied)
+    }
+
+    /// Begins a piece of the archived log: the applied entries after a position, as far as they fit
+    /// into `max_bytes`, and at least one. Also returns the log time of its last command.
+    #[doc(hidden)]
+    pub async fn begin_piece(
+        &self,
+        after: Position,
+        max_bytes: u64,
+    ) -> Result<(PendingBackup, Option<u64>), BackupError> {
+        // What was applied is committed, whether or not this node leads.
+        let applied = self.status().applied;
+        let source = self.backup_source(Ok(applied)).await;
+        let opened = spawn_blocking(move || source.open_piece(after, applied, max_bytes)).await;
+        Ok(opened.map_err(|_| OperatorError::Stopped(self.reason()))??)
+    }
+
+    async fn backup_source(&self, confirmed: Result<Position, ReadError>) -> BackupSource {
+        BackupSource {
+            replies: self.running.engine.replies_for_backup().await,
             files: self.running.files.clone(),
             identity: self.running.members.registry.identity(),
             log: Arc::clone(&self.running.log),
@@ -118,9 +146,7 @@ impl Node {
             members: self.members().iter().map(Into::into).collect(),
             term: self.status().term,
             confirmed,
-        };
-        let opened = spawn_blocking(move || source.open(image)).await;
-        Ok(opened.map_err(|_| OperatorError::Stopped(self.reason()))??)
+        }
     }
 
     /// Writes a fresh snapshot and copies it, with its checksums, into a new file from which

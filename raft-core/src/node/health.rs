@@ -6,6 +6,7 @@ use std::time::Duration;
 use raft_core_types::schema::Schema;
 
 use crate::node::Node;
+use crate::runtime::task_errors::TaskErrors;
 
 /// Condition of a node's disk and data, as [`Node::storage_health`] returns it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -50,6 +51,12 @@ pub struct StoredVersions {
 }
 
 impl Node {
+    /// Returns the last errors of the background tasks, which try again by themselves.
+    #[must_use]
+    pub fn task_errors(&self) -> &TaskErrors {
+        &self.running.observer.task_errors
+    }
+
     /// Returns whether this replica is [fenced](crate::guide::operations#diverged-replicas). Reads,
     /// proposals and subscriptions then fail. Ask before reading the state in any other way.
     #[must_use]

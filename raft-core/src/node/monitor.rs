@@ -43,7 +43,6 @@ use crate::reads::Reads;
 use crate::runtime::tasks::TaskSet;
 use crate::server::FormationService;
 use crate::telemetry::event::Event;
-use crate::telemetry::throttle::Throttle;
 use crate::types::status::StatusSummary;
 
 /// Interval at which the log is asked whether it has failed.
@@ -82,13 +81,13 @@ pub(crate) fn start(
     let (regaining, registry) = (engine.clone(), Arc::clone(&members.registry));
     tasks.spawn(async move { regaining.see_entries_regained(|| registry.has_met_others()).await });
     tasks.spawn(StallWatch::new(config, engine, &storage.log).run());
+    tasks.spawn(stalled_disk::report(Arc::clone(&storage.log), observer.task_errors.clone()));
     tasks.spawn(stalled_apply::run(engine.clone(), status.clone()));
     tasks.spawn(preference::run(engine.clone(), config.clone()));
     tasks.spawn(end_with_log(Arc::clone(&storage.log), tasks.clone()));
     let first = StatusSummary::from(&*status.borrow());
     tasks.spawn(StatusMonitor::new(first, observer.clone()).run(engine.summary()));
     let disk = DiskWatch {
-        failures: Throttle::default(),
         files: storage.directory.files.clone(),
         log: Arc::clone(&storage.log),
         marks: disk_at_start::marks(config),

@@ -145,6 +145,7 @@ impl NodeStorage {
             files: self.directory.files.clone(),
             log: Arc::clone(&self.log),
             low_disk: Arc::clone(&self.observer.low_disk),
+            task_errors: self.observer.task_errors.clone(),
             incarnation: self.directory.identity.incarnation,
             edits,
             build: self.build(Some(typed)),

@@ -28,6 +28,8 @@ pub mod contents;
 pub mod error;
 pub mod identity;
 pub(crate) mod image_backup;
+#[doc(hidden)]
+pub mod join;
 mod locked_dir;
 pub mod log;
 pub mod pending;

@@ -32,6 +32,7 @@ use raft_core_types::position::Position;
 
 use crate::identity::text_file::DataFiles;
 use crate::runtime::blocking::spawn_blocking;
+use crate::runtime::task_errors::TaskErrors;
 use crate::storage::disk_space::LowDisk;
 use crate::storage::replies::earlier::EarlierReplies;
 use crate::storage::replies::record::{Author, ReplyRecord};
@@ -43,11 +44,16 @@ use crate::storage::replies::segments::{
 /// blocking thread over thousands of small commands.
 const BUFFER_BYTES: usize = 256 << 10;
 
+/// Stands for the data directory in the salt of a running node's backup. It is the same on all
+/// nodes, so that their pieces of the log can be joined.
+const BACKUP_ORIGIN: u32 = 1;
+
 /// What a store needs from its node.
 pub(crate) struct ReplyStoreParts {
     pub(crate) files: DataFiles,
     pub(crate) log: Arc<dyn LogStore>,
     pub(crate) low_disk: Arc<LowDisk>,
+    pub(crate) task_errors: TaskErrors,
     /// This and `edits` make the salt. Records with another salt are discarded.
     pub(crate) incarnation: [u8; 16],
     /// Stands for the edits of the replies' type that the schema check has not approved.
@@ -106,6 +112,7 @@ impl ReplyStore {
         let disk = Arc::clone(parts.files.disk());
         let author = Author { build: parts.build, origin: None };
         let segments = Segments::stage(disk, directory, parts.salt(), author);
+        parts.task_errors.record("replies", "open the store of replies", &segments);
         let segments = segments.inspect_err(warn).ok()?.into();
         Some(
             ReplyStore { parts, buffer: Mutex::default(), segments, has_warned: false.into() }
@@ -163,11 +170,25 @@ impl ReplyStore {
     pub(crate) fn write(&self) {
         let has_new_file = self.change(|segments| {
             let records = std::mem::take(&mut *lock(&self.buffer)).records;
-            segments.append(records)
+            if records.is_empty() {
+                return Ok(false);
+            }
+            let appended = segments.append(records);
+            self.parts.task_errors.record("replies", "keep replies on disk", &appended);
+            appended
         });
         if has_new_file == Some(true) {
             self.trim();
         }
+    }
+
+    /// Returns all replies that were added so far. Blocks.
+    pub(crate) fn for_backup(&self) -> Option<EarlierReplies> {
+        self.write();
+        let mut replies = self.parts.earlier()?;
+        replies.origin = BACKUP_ORIGIN;
+        replies.salt = self.parts.salt_from(BACKUP_ORIGIN);
+        Some(replies)
     }
 
     /// Removes the files that are beyond the limit, or whose commands the log has purged. Blocks.

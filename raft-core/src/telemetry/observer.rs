@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use crate::identity::fence::Fence;
 use crate::runtime::fatal_error::FatalError;
+use crate::runtime::task_errors::TaskErrors;
 use crate::storage::disk_space::{LowDisk, WaterMarks};
 use crate::telemetry::event::Event;
 use crate::telemetry::events::Events;
@@ -26,6 +27,8 @@ pub(crate) struct Observer {
     pub(crate) metrics: Arc<Metrics>,
     /// Events.
     pub(crate) events: Events,
+    /// Failures after which a background task tries again.
+    pub(crate) task_errors: TaskErrors,
     /// Free disk space, and whether it is too low.
     pub(crate) low_disk: Arc<LowDisk>,
     /// Whether this node's calls reach a quorum but not the leader.
@@ -58,6 +61,7 @@ impl Default for Observer {
         Observer {
             events: Events::new(Arc::clone(&metrics)),
             metrics,
+            task_errors: TaskErrors::default(),
             low_disk: Arc::default(),
             misses_leader: Arc::default(),
             is_held: Arc::default(),

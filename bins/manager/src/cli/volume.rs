@@ -8,8 +8,9 @@ use std::{fs, io};
 use anyhow::{Context as _, Result};
 use clap::Subcommand;
 use raft_core::Tls;
+use raft_core_ops::backup::moment::MomentFlags;
 use raft_core_ops::backup::source::{IdentityFlag, Input};
-use raft_core_ops::backup::transfer;
+use raft_core_ops::backup::{bundle, transfer};
 use raft_core_ops::commands::restore::CompareArgs;
 use telegraph_service::operator::particulars::MANAGER;
 use telegraph_service::operator::{survivors, volume};
@@ -57,6 +58,17 @@ pub(crate) enum VolumeCommand {
         file: PathBuf,
         #[command(flatten)]
         identity: IdentityFlag,
+        #[command(flatten)]
+        moment: MomentFlags,
+    },
+    /// Copy a backup and its archived log into one file, which `fetch` opens. It needs no key.
+    Pack {
+        /// A backup, a directory or an s3:// URL.
+        source: PathBuf,
+        /// File to create.
+        file: PathBuf,
+        #[command(flatten)]
+        moment: MomentFlags,
     },
     /// Delete the temporary copy of a backup.
     Discard {
@@ -103,9 +115,16 @@ pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
                     .with_context(|| directory.display().to_string())?;
             }
         }
-        VolumeCommand::Fetch { source, file, identity } => {
+        VolumeCommand::Fetch { source, file, identity, moment } => {
             let identity = identity.read(&source)?;
-            Input::open(&source).await?.save(identity, file).await?;
+            match moment.get() {
+                Some(moment) => bundle::save(&source, moment, identity, file).await?,
+                None => Input::open(&source).await?.save(identity, file).await?,
+            }
+        }
+        VolumeCommand::Pack { source, file, moment } => {
+            let moment = moment.get().context("give --before, --until or --latest")?;
+            bundle::pack(&source, moment, &file).await?;
         }
         VolumeCommand::Discard { file } => fs::remove_file(file)?,
         VolumeCommand::Check { file } => {

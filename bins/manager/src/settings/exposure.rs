@@ -27,8 +27,9 @@ impl Settings {
         }
         exposure.uploads = self.uploads();
         exposure.backup_recipients.clone_from(&self.backup_recipients);
+        exposure.backup_log_every = self.backup_log_every.map(|it| it.0);
         let local = self.backup_dir.clone().map(|directory| self.schedule(directory));
-        BackupPlan::new(local, self.uploads(), &self.backup_recipients)
+        BackupPlan::new(local, self.uploads(), &self.backup_recipients, exposure.backup_log_every)
             .map_err(|WrongPlan { flag, why }| ConfigError { field: flag, why })?;
         Ok(exposure)
     }

@@ -23,7 +23,7 @@ pub(crate) fn with_heading(arg: Arg) -> Arg {
         | "attempts-per-network" => "Limits",
         "relay" | "relay-key" => "Relays",
         "backup-dir" | "backup-url" | "backup-recipients" | "backup-every" | "backup-keep"
-        | "wait-for-restore" => "Backups",
+        | "backup-log-every" | "wait-for-restore" => "Backups",
         "log-format" | "log" | "otlp-endpoint" => "Logs and telemetry",
         _ => return arg,
     };

@@ -314,7 +314,7 @@ async fn alerts_and_dashboard_ask_for_metrics_that_exist() {
         let is_metric = |word: &&str| word.starts_with("raft_") || word.starts_with("telegraph_");
         for name in words.filter(is_metric).map(|name| name.trim_end_matches("_bucket")) {
             // These appear with the first request, and the first backup.
-            let is_late = ["http_request_seconds", "last_backup", "upload"]
+            let is_late = ["http_request_seconds", "last_backup", "upload", "archive"]
                 .iter()
                 .any(|it| name.contains(it));
             assert!(is_late || page.contains(&format!("# TYPE {name} ")), "{name} in {file}");

@@ -25,7 +25,8 @@ const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.
                         a leader may have been broken into. See docs/operating/roster.md";
 
 pub(super) fn of(api: &Api, roster: &RosterHealth) -> Vec<Check> {
-    let common = observations::of(&api.node, PROGRAM).into_iter().chain(api.backups.observation());
+    let common =
+        observations::of(&api.node, PROGRAM).into_iter().chain(api.backups.observations(&api.node));
     common.chain(trust(api, roster)).chain(roster_date(api)).chain(registration(api)).collect()
 }
 

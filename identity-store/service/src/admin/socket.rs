@@ -38,6 +38,7 @@ pub(crate) async fn serve(listener: UnixListener, admin: AdminHandle, stop: Canc
     let services = Routes::new(admin.for_owner())
         .add_service(admin.for_trust())
         .add_service(admin.for_backups())
+        .add_service(admin.for_backup_schedule())
         .add_service(admin.for_backup_streams())
         .add_service(admin.for_clock());
     if let Err(error) = socket::serve(listener, services, stop).await {

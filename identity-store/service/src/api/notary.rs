@@ -91,6 +91,7 @@ impl Notary {
                     *has_diverged =
                         stop.run_until_cancelled(own.is_cut_short()).await == Some(true);
                 }
+                own.node.task_errors().record("key-log-signing", "sign the key log", &outcome);
                 self.publish(outcome);
                 stop.run_until_cancelled(sleep(PAUSE)).await;
             }

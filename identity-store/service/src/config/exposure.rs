@@ -1,6 +1,7 @@
 //! How a manager faces people outside of the managers' network.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use raft_core_ops::backup::schedule::BackupSchedule;
 use raft_core_ops::cli::assembly::REST_PORT;
@@ -27,6 +28,8 @@ pub struct Exposure {
     pub uploads: Option<BackupSchedule>,
     /// Public keys of age to which backups are encrypted. Needs `raft-core-ops/encryption`.
     pub backup_recipients: Vec<String>,
+    /// Time between two pieces of the log, if that is archived beside the scheduled backups.
+    pub backup_log_every: Option<Duration>,
     /// Whether the start fails if the address for discovery is taken. Otherwise it only warns.
     pub needs_discovery: bool,
 }

@@ -166,7 +166,7 @@ pub(crate) fn render(edge: &Edge) -> Result<String, ApiError> {
     page.gauge("manager_info", &name, "1, with the name of the manager.", 1);
     let votes = api.node.members().is_voter(api.node.status().node_id);
     page.gauge("manager_votes", "", "1 if this manager has a vote.", u64::from(votes));
-    api.backups.expose(&mut page);
+    api.backups.expose(&api.node, &mut page);
     let scheduled = edge.metrics.last_backup.get().max(api.backups.newest());
     if let Some(newest) = data_dir::noted_backup(&edge.data_dir).max(scheduled) {
         edge.metrics.last_backup.set(newest);

@@ -3,9 +3,11 @@
 use std::io;
 use std::path::Path;
 
-use identity_store::{Command, accounts_in_snapshot};
+use futures_util::future::BoxFuture;
+use identity_store::{Command, IdentityStore, accounts_in_snapshot};
 use raft_core::offline::contents::BackupContents;
 use raft_core_ops::backup::catalogue::{Content, counted};
+use raft_core_ops::backup::trial::{self, Trial};
 use raft_core_ops::cli::output::warning;
 use raft_core_ops::commands::particulars::{AuditLog, Particulars};
 use rustix::process::geteuid;
@@ -48,6 +50,28 @@ fn content(mut backup: BackupContents) -> anyhow::Result<Content> {
     Ok(match accounts {
         0 => Content::Empty("no accounts"),
         _ => Content::Data(format!("up to {}", counted(accounts, "account"))),
+    })
+}
+
+/// Loads the backup of `backups --try-restore`, and counts its accounts exactly. It blocks.
+pub fn load<'a>(
+    Trial { builder, directory }: Trial,
+) -> BoxFuture<'a, anyhow::Result<Option<Content>>> {
+    Box::pin(async move {
+        let builder = builder
+            .configure(|it| it.readable_version = Command::NEWEST_VERSION)
+            .keep_old_rules(true);
+        let lineage = *builder.prepare()?.as_bytes();
+        let (store, reader) = IdentityStore::open(&directory.join(VIEW), lineage)?;
+        let node = builder.start_on_disk(store).await?;
+        trial::applied(&node).await?;
+
+        let accounts = reader.counts()?.accounts;
+        node.halt().await;
+        Ok(Some(match accounts {
+            0 => Content::Empty("no accounts"),
+            _ => Content::Data(counted(accounts, "account")),
+        }))
     })
 }
 

@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use identity_store::StoreError;
+use raft_core::metric::TaskErrors;
 use tokio::time::Instant;
 
 use crate::presence::forward;
+
+const TASK: &str = "presence";
 
 const LOG: &str = "telegraph_manager::presence::error";
 
@@ -31,13 +34,13 @@ pub(super) struct FailureReporter {
     /// over by then.
     warn_after: Duration,
     since: Option<Instant>,
-    is_reported: bool,
+    errors: TaskErrors,
 }
 
 impl FailureReporter {
     /// Creates a record without failures. Failures that last for `warn_after` will cause a warning.
-    pub(super) fn new(warn_after: Duration) -> Self {
-        Self { warn_after, since: None, is_reported: false }
+    pub(super) fn new(warn_after: Duration, errors: TaskErrors) -> Self {
+        Self { warn_after, since: None, errors }
     }
 
     /// Records the outcome of a round. A lasting failure is logged once, and so is its end. Fails
@@ -45,10 +48,10 @@ impl FailureReporter {
     pub(super) fn record(&mut self, outcome: Result<(), PresenceError>) -> Result<(), StoreError> {
         let error = match outcome {
             Ok(()) => {
-                if self.is_reported {
+                // The loops of follower and leader share the name, so each ends only its own failure.
+                if self.since.take().is_some() && self.errors.clear(TASK) {
                     tracing::info!(target: LOG, "presence updates work again");
                 }
-                *self = Self::new(self.warn_after);
                 return Ok(());
             }
             // The node has stopped, and reports the reason itself.
@@ -57,8 +60,7 @@ impl FailureReporter {
             Err(error) => error,
         };
         let since = *self.since.get_or_insert_with(Instant::now);
-        if !self.is_reported && since.elapsed() >= self.warn_after {
-            self.is_reported = true;
+        if since.elapsed() >= self.warn_after && self.errors.fail(TASK, &error) {
             tracing::warn!(
                 target: LOG, %error,
                 "failed to update presence; online status may be stale until a retry succeeds. If \
@@ -70,6 +72,15 @@ impl FailureReporter {
     }
 }
 
+/// A leader's failure ends with its leadership.
+impl Drop for FailureReporter {
+    fn drop(&mut self) {
+        if self.since.is_some() {
+            self.errors.clear(TASK);
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -77,21 +88,21 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn what_lasts_is_told_once_and_again_after_it_was_over() {
-        let mut reporter = FailureReporter::new(Duration::from_secs(15));
+        let mut reporter = FailureReporter::new(Duration::from_secs(15), TaskErrors::default());
         for _ in 0..2 {
             for is_reported in [false, true, true] {
                 reporter.record(Err(ProposeError::Overloaded.into())).unwrap();
-                assert_eq!(reporter.is_reported, is_reported);
+                assert_eq!(reporter.errors.is_failing(TASK), is_reported);
                 tokio::time::advance(Duration::from_secs(15)).await;
             }
             reporter.record(Ok(())).unwrap();
-            assert!(!reporter.is_reported && reporter.since.is_none());
+            assert!(!reporter.errors.is_failing(TASK) && reporter.since.is_none());
         }
     }
 
     #[tokio::test]
     async fn a_view_that_cannot_be_read_ends_the_work_and_one_that_was_closed_does_not() {
-        let mut reporter = FailureReporter::new(Duration::from_secs(15));
+        let mut reporter = FailureReporter::new(Duration::from_secs(15), TaskErrors::default());
         reporter.record(Err(StoreError::Closed.into())).unwrap();
         let ended = reporter.record(Err(StoreError::Damaged("an account").into()));
         assert!(matches!(ended, Err(StoreError::Damaged(_))), "{ended:?}");

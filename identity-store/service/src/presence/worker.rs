@@ -98,7 +98,7 @@ impl PresenceWorker {
     fn rounds(&self) -> (Interval, FailureReporter) {
         let mut ticks = tokio::time::interval(self.interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        (ticks, FailureReporter::new(self.presence.lease()))
+        (ticks, FailureReporter::new(self.presence.lease(), self.node.task_errors().clone()))
     }
 
     /// Sets the gauges, and returns the number of changes that wait.

@@ -29,7 +29,8 @@ pub(super) fn start(
         stop.clone(),
     );
     tasks.spawn_fallible("verification", verification::run(edge.api.reader.clone(), stop.clone()));
-    tasks.spawn("compaction", compactor.clone().run());
+    let errors = edge.api.node.task_errors();
+    tasks.spawn("compaction", compactor.clone().run(errors.clone()));
     admin.attach(edge.clone(), compactor, config.node.data_dir.clone());
     match socket::listen(&config.node.data_dir) {
         Ok(listener) => {
@@ -38,6 +39,7 @@ pub(super) fn start(
         }
         // Some file systems have no sockets.
         Err(error) => {
+            errors.fail("admin-socket", format!("failed to open it: {error}"));
             tracing::warn!(
                 target: LOG, %error,
                 "failed to open the admin socket; admin commands are unavailable, so check that \

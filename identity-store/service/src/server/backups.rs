@@ -1,6 +1,4 @@
-//! Logs and counts the manager's scheduled backups.
-
-use std::sync::Arc;
+//! Logs the manager's scheduled backups.
 
 use raft_core::Node;
 use raft_core_ops::backup::plan::{BackupPlan, WrongPlan};
@@ -8,20 +6,26 @@ use raft_core_ops::backup::schedule::Notice;
 
 use crate::config::exposure::Exposure;
 use crate::config::{ConfigError, ManagerConfig};
-use crate::telemetry::metrics::Metrics;
 
 const LOG: &str = "telegraph_manager::server::backups";
 
 pub(super) fn plan(config: &ManagerConfig, exposure: &Exposure) -> Result<BackupPlan, ConfigError> {
-    BackupPlan::new(config.backups.clone(), exposure.uploads.clone(), &exposure.backup_recipients)
-        .and_then(BackupPlan::with_credentials)
-        .map_err(|WrongPlan { flag, why }| ConfigError { field: flag, why })
+    BackupPlan::new(
+        config.backups.clone(),
+        exposure.uploads.clone(),
+        &exposure.backup_recipients,
+        exposure.backup_log_every,
+    )
+    .and_then(BackupPlan::with_credentials)
+    .map_err(|WrongPlan { flag, why }| ConfigError { field: flag, why })
 }
 
 /// Makes backups until the manager stops.
-pub(super) async fn run(plan: BackupPlan, node: Node, metrics: Arc<Metrics>) {
+pub(super) async fn run(plan: BackupPlan, node: Node) {
     let report = move |notice: Notice<'_>| match notice {
-        Notice::Newest(time) => metrics.last_backup.set(time),
+        Notice::TaskFailed { task, error } => {
+            tracing::error!(target: LOG, task, error, "the backups have a problem; see `status`");
+        }
         Notice::Made { path, last } => {
             tracing::info!(target: LOG, path = %path.display(), %last, "a backup was made");
         }

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use raft_core::Tls;
+use raft_core::Node;
 use raft_core_ops::certs::tls;
 use raft_core_ops::http::listener::Listener;
 use telegraph_proto::identity::manager_service_server::SERVICE_NAME;
-use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
@@ -21,13 +20,13 @@ const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Uses the node's certificate for clients, too, whenever it is renewed. Ends before the node,
 /// which is stopped after all tasks.
-pub(super) async fn renew_certificate(
-    mut in_force: watch::Receiver<Option<Tls>>,
-    https: Listener,
-    stop: CancellationToken,
-) {
+pub(super) async fn renew_certificate(node: Node, https: Listener, stop: CancellationToken) {
+    let mut in_force = node.watch_tls();
     while let Some(Ok(())) = stop.run_until_cancelled(in_force.changed()).await {
         let renewed = in_force.borrow_and_update().as_ref().map(tls::server_config);
+        if let Some(renewed) = &renewed {
+            node.task_errors().record("https-reload", "renew the HTTPS certificate", renewed);
+        }
         match renewed {
             Some(Ok(tls)) => https.replace_certificate(tls),
             Some(Err(error)) => {

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use identity_store::{IdentityReader, StoreError, ViewSize};
 use raft_core::Config;
+use raft_core::metric::TaskErrors;
 use raft_core_disk::{Disk as _, RealDisk};
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::sleep;
@@ -78,18 +79,21 @@ impl Compactor {
     }
 
     /// Compacts whenever it is worth it, until the manager stops.
-    pub(crate) async fn run(self) {
+    pub(crate) async fn run(self, errors: TaskErrors) {
         let mut pause = CHECK_INTERVAL;
         while self.stop.run_until_cancelled(sleep(pause)).await.is_some() {
             pause = CHECK_INTERVAL;
             if self.reader.size().is_ok_and(is_worthwhile) {
                 pause = ATTEMPT_PAUSE;
-                if let Err(error) = self.compact().await {
+                let compacted = self.compact().await;
+                if let Some(error) = errors.record("compaction", "compact the view", &compacted) {
                     tracing::warn!(
                         target: LOG, %error,
                         "failed to compact the account database; will retry in an hour"
                     );
                 }
+            } else {
+                errors.clear("compaction");
             }
         }
     }

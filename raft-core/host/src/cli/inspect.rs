@@ -1,18 +1,19 @@
 //! `log` and `dump`.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use clap::Args;
-use raft_core::Position;
+use futures_util::future::BoxFuture;
 use raft_core::offline::contents::BackupContents;
-use raft_core_ops::cli::signals::Signals;
+use raft_core::{Node, Position};
+use raft_core_ops::backup::catalogue::Content;
+use raft_core_ops::backup::trial::{self, Trial};
 
 use crate::application::Application;
 use crate::embedded::flags::DataDir;
-use crate::embedded::inspection::Subject;
-use crate::embedded::listing::{check_types, print, show_running, warn_if_only_image};
-use crate::replay::Replay;
+use crate::embedded::inspection::{Inspector, Subject};
+use crate::embedded::listing::{BackupFlags, print, show_running, warn_if_only_image};
 
 #[derive(Args)]
 pub(super) struct LogArgs {
@@ -37,9 +38,8 @@ pub(super) struct DumpArgs {
 
 #[derive(Args)]
 struct Source {
-    /// Read this backup file instead of the running node. It is restored into TMPDIR for that.
-    #[arg(long, value_name = "BACKUP_FILE")]
-    backup: Option<PathBuf>,
+    #[command(flatten)]
+    backup: BackupFlags,
     #[command(flatten)]
     data: DataDir,
 }
@@ -47,49 +47,64 @@ struct Source {
 impl LogArgs {
     pub(super) async fn run(self, application: &dyn Application) -> anyhow::Result<()> {
         let LogArgs { after, proposed, source } = self;
-        source.backup.as_deref().into_iter().for_each(warn_if_only_image);
-        let Some(file) = source.backup.as_deref().filter(|_| proposed) else {
-            return source.show(application, Subject::Log { after }).await;
+        let program = application.program();
+        let Some(file) = source.backup.open(application.backup_content()).await? else {
+            return show_running(program, &source.data, Subject::Log { after }).await;
         };
-        check_types(application.backup_content(), file)?;
-        print(application.program(), application.proposals(BackupContents::open(file)?, after))
-            .await
+
+        warn_if_only_image(&file.path);
+        if proposed {
+            return print(program, application.proposals(BackupContents::open(&file.path)?, after))
+                .await;
+        }
+        Box::pin(source.show_backup(application, &file.path, Subject::Log { after })).await
     }
 }
 
 impl DumpArgs {
     pub(super) async fn run(self, application: &dyn Application) -> anyhow::Result<()> {
-        self.source.show(application, Subject::State { table: self.table }).await
+        let DumpArgs { table, source } = self;
+        let subject = Subject::State { table };
+        match source.backup.open(application.backup_content()).await? {
+            Some(file) => Box::pin(source.show_backup(application, &file.path, subject)).await,
+            None => show_running(application.program(), &source.data, subject).await,
+        }
     }
 }
 
 impl Source {
-    async fn show(&self, application: &dyn Application, subject: Subject) -> anyhow::Result<()> {
-        if let Some(file) = &self.backup {
-            return Box::pin(show_backup(application, file, subject)).await;
-        }
-        show_running(application.program(), &self.data, subject).await
+    async fn show_backup(
+        &self,
+        application: &dyn Application,
+        file: &Path,
+        subject: Subject,
+    ) -> anyhow::Result<()> {
+        let show = |trial| async {
+            let (node, inspector) = apply(application, trial).await?;
+            let printed = print(application.program(), inspector(subject)).await;
+            node.halt().await;
+            printed
+        };
+        trial::run(application.program(), file, &self.backup.room(), show).await
     }
 }
 
-async fn show_backup(
+/// Loads the backup of `backups --try-restore`.
+pub(super) fn load(
     application: &dyn Application,
-    file: &Path,
-    subject: Subject,
-) -> anyhow::Result<()> {
-    check_types(application.backup_content(), file)?;
-    // A signal must not leave a copy of the data behind.
-    let mut signals = Signals::listen(|| {})?;
-    let scratch = tempfile::tempdir()
-        .context("failed to create a temporary directory; set TMPDIR to one with enough room")?;
-    let showing = async {
-        let replay = Replay::of(application, file, &scratch.path().join("data")).await?;
-        let printed = print(application.program(), (replay.inspector)(subject)).await;
-        replay.node.halt().await;
-        printed
-    };
-    tokio::select! {
-        shown = Box::pin(showing) => shown,
-        () = signals.stop() => bail!("the command was interrupted, so its output is incomplete"),
-    }
+    trial: Trial,
+) -> BoxFuture<'_, anyhow::Result<Option<Content>>> {
+    Box::pin(async move {
+        let (node, _) = apply(application, trial).await?;
+        node.halt().await;
+        Ok(None)
+    })
+}
+
+/// Returns a node that has exactly the state and the commands of the backup.
+async fn apply(application: &dyn Application, trial: Trial) -> anyhow::Result<(Node, Inspector)> {
+    let advice = "failed to apply the backup; `log --proposed` prints its commands as they are";
+    let (node, inspector) = application.start_copy(trial.builder).await.context(advice)?;
+    trial::applied(&node).await.context(advice)?;
+    Ok((node, inspector))
 }

@@ -12,6 +12,9 @@ use raft_core_ops::admin::{membership, status};
 use raft_core_ops::backup::stream::{self, Chunks};
 use raft_core_ops::program::Program;
 use telegraph_proto::admin::admin_service_server::{AdminService, AdminServiceServer};
+use telegraph_proto::admin::backup_schedule_service_server::{
+    BackupScheduleService, BackupScheduleServiceServer,
+};
 use telegraph_proto::admin::backup_stream_service_server::{
     BackupStreamService, BackupStreamServiceServer,
 };
@@ -25,7 +28,8 @@ use telegraph_proto::admin::{
     ChangeRequest, ClusterStatus, CompactReply, CompactRequest, DescribeAccountRequest,
     DescribeClusterRequest, DescribeManagerRequest, Done, FinishUpgradeRequest, Invitation,
     InviteRequest, ListAccountsRequest, LogFilter, ManagerStatus, ReadBackupRequest,
-    ReadLogRequest, ReadStateRequest, TakeSnapshotReply, TakeSnapshotRequest,
+    ReadLogRequest, ReadStateRequest, ScheduledBackupReply, ScheduledBackupRequest,
+    TakeSnapshotReply, TakeSnapshotRequest,
 };
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
@@ -81,6 +85,7 @@ impl Admin {
             .for_nodes()
             .add_service(InspectionServiceServer::new(inspection))
             .add_service(backups)
+            .add_service(BackupScheduleServiceServer::new(owner.clone()))
             .add_service(UpgradeServiceServer::new(owner.clone()))
             .add_service(ClockServiceServer::new(owner))
     }
@@ -188,6 +193,17 @@ impl BackupStreamService for Admin {
         stream::send(node, self.program, request.into_inner(), QUORUM_TIMEOUT, None)
             .await
             .map(Response::new)
+    }
+}
+
+#[tonic::async_trait]
+impl BackupScheduleService for Admin {
+    async fn make_scheduled_backup(
+        &self,
+        _: Request<ScheduledBackupRequest>,
+    ) -> Answer<ScheduledBackupReply> {
+        let replica = self.admit(None)?;
+        replica.backups.back_up_now(&replica.node).await.map(Response::new)
     }
 }
 

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, Command, Subcommand};
+use raft_core_ops::backup::trial::Load;
 use raft_core_ops::commands::member::MemberCommand;
 use raft_core_ops::commands::particulars::{Particulars, Target as _};
 use raft_core_ops::doctor::running::State;
@@ -57,7 +58,7 @@ pub(crate) enum CommonCommand<F: ServeFlags> {
 }
 
 impl<F: ServeFlags> CommonCommand<F> {
-    pub(crate) async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
+    pub(crate) async fn run(self, of: &Particulars, load: Load<'_>) -> anyhow::Result<ExitCode> {
         let program = of.program;
         match self {
             Self::Certs(command) => command.run(program)?,
@@ -77,7 +78,7 @@ impl<F: ServeFlags> CommonCommand<F> {
                 return Ok(doctor::report(&found, json));
             }
             Self::Member(command) => return command.run(of).await,
-            Self::Shared(command) => return command.run(of).await,
+            Self::Shared(command) => return command.run(of, load).await,
             Self::Upgrade(command) => command.run(program).await?,
         }
         Ok(ExitCode::SUCCESS)

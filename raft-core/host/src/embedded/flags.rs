@@ -15,7 +15,7 @@ use raft_core_ops::program::Program;
 use telegraph_proto::admin::KeyFlags;
 
 use crate::embedded::error::{WrongSettings, require};
-use crate::embedded::switches::{BACKUP_RECIPIENTS, BACKUP_URL, SERVER_NAME};
+use crate::embedded::switches::{BACKUP_LOG_EVERY, BACKUP_RECIPIENTS, BACKUP_URL, SERVER_NAME};
 
 /// The data directory, unless another one is given.
 const DATA_DIR: &str = "data";
@@ -230,8 +230,13 @@ impl ClusterFlags {
         let schedule = |directory| BackupSchedule { directory, every, keep };
         let local = self.backup_dir.clone().map(schedule);
         let uploads = BACKUP_URL.text(flags).map(PathBuf::from).map(schedule);
-        let plan = BackupPlan::new(local, uploads, &BACKUP_RECIPIENTS.texts(flags))
-            .and_then(BackupPlan::with_credentials);
+        let plan = BackupPlan::new(
+            local,
+            uploads,
+            &BACKUP_RECIPIENTS.texts(flags),
+            BACKUP_LOG_EVERY.time(flags),
+        )
+        .and_then(BackupPlan::with_credentials);
         let plan = plan.map_err(|error| WrongSettings(error.to_string()))?;
         let wants_none = self.backup_every.is_none() && self.backup_keep.is_none();
         require(

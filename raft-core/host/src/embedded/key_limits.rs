@@ -41,10 +41,10 @@ fn lowers(new: KeyFlags, old: KeyFlags) -> bool {
 
 async fn insist(replica: &Replica, wanted: KeyFlags) {
     let mut pause = FIRST_PAUSE;
-    let mut reported = None;
+    let errors = replica.node.task_errors();
     while let Err(error) = Box::pin(attempt(replica, wanted)).await {
         let error = error.to_string();
-        if reported.replace(error.clone()).as_ref() != Some(&error) {
+        if errors.fail("key-limits", format!("they are not set yet: {error}")) {
             tracing::warn!(
                 target: "raft_core_host::key_limits",
                 error,
@@ -54,6 +54,7 @@ async fn insist(replica: &Replica, wanted: KeyFlags) {
         sleep(pause).await;
         pause = TIMEOUT.min(pause * 2);
     }
+    errors.clear("key-limits");
 }
 
 async fn attempt(replica: &Replica, wanted: KeyFlags) -> anyhow::Result<()> {

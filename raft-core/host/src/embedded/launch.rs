@@ -89,9 +89,10 @@ impl<'a> Launch<'a> {
     }
 
     fn builder(&self) -> NodeBuilder {
+        let keep_log_bytes = KEEP_LOG_BYTES.size(self.switches).unwrap_or(0);
         let mut builder = NodeBuilder::from(self.config.clone())
             .leader_priority(self.cluster.node.leader_priority)
-            .keep_log_bytes(KEEP_LOG_BYTES.size(self.switches).unwrap_or(0))
+            .keep_log_bytes(keep_log_bytes.max(self.backups.keep_log_bytes()))
             .never_votes(NEVER_VOTES.is_on(self.switches))
             .no_fence(NO_FENCE.is_on(self.switches))
             .terms_from_clock(true);

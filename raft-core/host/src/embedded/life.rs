@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use raft_core::Node;
 use raft_core::error::{BootstrapError, StopReason};
+use raft_core::metric::TaskErrors;
 use raft_core::offline::rejoin;
 use raft_core_ops::admin::departure::wait_until_expendable;
 use raft_core_ops::admin::socket;
@@ -49,7 +50,7 @@ impl Life {
         stop_wait: Duration,
     ) -> Life {
         let mut tasks = JoinSet::new();
-        tasks.spawn(serve_commands(socket, services));
+        tasks.spawn(serve_commands(socket, services, replica.node.task_errors().clone()));
         tasks.spawn(make_backups(Arc::clone(&replica)));
         tasks.spawn(key_limits::apply_flags(Arc::clone(&replica)));
 
@@ -133,8 +134,9 @@ async fn failure_of(node: &Node) -> anyhow::Error {
     }
 }
 
-async fn serve_commands(socket: UnixListener, services: Routes) {
-    if let Err(error) = socket::serve(socket, services, CancellationToken::new()).await {
+async fn serve_commands(socket: UnixListener, services: Routes, errors: TaskErrors) {
+    let served = socket::serve(socket, services, CancellationToken::new()).await;
+    if let Some(error) = errors.record("admin-socket", "serve the admin socket", &served) {
         tracing::error!(
             target: TARGET,
             %error,
@@ -145,14 +147,14 @@ async fn serve_commands(socket: UnixListener, services: Routes) {
 }
 
 async fn make_backups(replica: Arc<Replica>) {
-    let reported = Arc::clone(&replica);
-    let report = move |notice: Notice<'_>| report_backup(&reported, notice);
-    replica.backups.clone().run(replica.node.clone(), replica.program.name, report).await;
+    replica.backups.clone().run(replica.node.clone(), replica.program.name, report_backup).await;
 }
 
-fn report_backup(replica: &Replica, notice: Notice<'_>) {
+fn report_backup(notice: Notice<'_>) {
     match notice {
-        Notice::Newest(time) => replica.last_backup.set(time),
+        Notice::TaskFailed { task, error } => {
+            tracing::error!(target: TARGET, task, error, "the backups have a problem; see `status`");
+        }
         Notice::Made { path, last } => {
             tracing::info!(target: TARGET, ?path, %last, "made a backup")
         }

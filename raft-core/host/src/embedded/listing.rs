@@ -1,14 +1,18 @@
 //! Prints the lines of `log` and `dump`.
 
-use std::io::{ErrorKind, Write as _, stdout};
-use std::path::Path;
+use std::io::{ErrorKind, Write as _, stderr, stdout};
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
+use clap::Args;
 use futures_util::StreamExt as _;
 use raft_core::offline::backup::verify_backup;
 use raft_core::offline::contents::BackupContents;
 use raft_core_ops::admin::query::{ANSWER_TIMEOUT, LocalNode, refusal};
 use raft_core_ops::backup::catalogue::{Content, ReadContent};
+use raft_core_ops::backup::moment::{MOMENT, MomentFlags};
+use raft_core_ops::backup::rewind::Rewound;
+use raft_core_ops::backup::source::{IdentityFlag, PlainFile, room_for_copy};
 use raft_core_ops::cli::output::warning;
 use raft_core_ops::program::Program;
 use telegraph_proto::admin::inspection_service_client::InspectionServiceClient;
@@ -17,6 +21,40 @@ use tokio::task::spawn_blocking;
 
 use crate::embedded::flags::DataDir;
 use crate::embedded::inspection::{Lines, Subject};
+
+#[derive(Args)]
+#[command(mut_group(MOMENT, |it| it.requires("backup")))]
+pub(crate) struct BackupFlags {
+    /// Read this backup file or s3:// URL instead of the running node. That needs room in TMPDIR.
+    #[arg(long, value_name = "BACKUP_FILE")]
+    backup: Option<PathBuf>,
+    #[command(flatten)]
+    identity: IdentityFlag,
+    #[command(flatten)]
+    moment: MomentFlags,
+}
+
+impl BackupFlags {
+    /// Returns the directory for temporary copies.
+    pub(crate) fn room(&self) -> PathBuf {
+        room_for_copy(&self.backup.clone().unwrap_or_default())
+    }
+
+    /// Returns what `restore` would restore with these flags, if they name a backup.
+    pub(crate) async fn open(&self, content: ReadContent) -> anyhow::Result<Option<PlainFile>> {
+        let Some(source) = &self.backup else { return Ok(None) };
+        let identity = self.identity.read(source)?;
+        let rewound = Rewound::of(source, self.moment.get(), identity, &self.room()).await?;
+        if let Content::Foreign(why) = content(BackupContents::open(&rewound.plain.path)?)? {
+            bail!("cannot read {}: {why}", source.display());
+        }
+
+        if let Some(ending) = rewound.ending() {
+            let _ = writeln!(stderr(), "{ending}");
+        }
+        Ok(Some(rewound.plain))
+    }
+}
 
 pub(crate) async fn show_running(
     program: Program,
@@ -39,13 +77,6 @@ pub(crate) async fn show_running(
 pub(crate) fn warn_if_only_image(file: &Path) {
     if verify_backup(file).is_ok_and(|backup| backup.entries == 0) {
         warning("this backup has a state and no commands; `backup --with-log` includes them");
-    }
-}
-
-pub(crate) fn check_types(content: ReadContent, file: &Path) -> anyhow::Result<()> {
-    match content(BackupContents::open(file)?)? {
-        Content::Foreign(why) => bail!("cannot read {}: {why}", file.display()),
-        _ => Ok(()),
     }
 }
 

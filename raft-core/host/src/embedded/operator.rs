@@ -6,13 +6,15 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use anyhow::bail;
+use anyhow::{Context as _, anyhow, bail};
 use clap::{ArgMatches, Command, FromArgMatches, Parser, Subcommand};
+use futures_util::future::BoxFuture;
 use raft_core::command::{Handle, Protocol};
 use raft_core::error::StartError;
 use raft_core::offline::contents::BackupContents;
 use raft_core::{Node, NodeBuilder, Position};
 use raft_core_ops::backup::catalogue::{Content, ReadContent};
+use raft_core_ops::backup::trial::{self, Trial};
 use raft_core_ops::program::Program;
 
 use crate::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
@@ -20,7 +22,7 @@ use crate::embedded::error::{Error, report};
 use crate::embedded::flags::{ClusterFlags, DataDir};
 use crate::embedded::inspection::{Inspector, Lines, Subject, lines_of, proposals, write_log};
 use crate::embedded::launch::{Launch, Started};
-use crate::embedded::listing::{check_types, print, show_running, warn_if_only_image};
+use crate::embedded::listing::{BackupFlags, print, show_running, warn_if_only_image};
 use crate::embedded::particulars::{self, content_of};
 use crate::embedded::running::Running;
 use crate::embedded::settings::{Settings, all_flags, is_setting};
@@ -29,13 +31,19 @@ use crate::embedded::sources::{Defaults, Sources, warn_of_typos};
 const UNTYPED: &str = "this program cannot print its commands, because it does not call \
                        `Operator::with_protocol`";
 
+const NO_TRIAL: &str = "this program cannot load a backup for a trial, because it does not call \
+                        `Operator::with_trial`";
+
+type Loading<'a> = BoxFuture<'a, anyhow::Result<Option<Content>>>;
+
 /// Starts the node of a program that has its own `main`, and runs the operator's commands for it.
 /// It installs no runtime, subscriber, signal handler or HTTP port.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 #[must_use]
 pub struct Operator {
     program: Program,
     content: ReadContent,
+    load: Option<Arc<dyn Fn(Trial) -> Loading<'static> + Send + Sync>>,
     log_of_node: fn(Node, Option<Position>) -> Lines,
     log_of_backup: fn(BackupContents, Option<Position>) -> Lines,
 }
@@ -49,13 +57,13 @@ enum Choice {
     #[command(flatten)]
     Common(CommonCommand<ClusterFlags>),
     /// Print the applied commands, as lines of JSON.
+    #[command(mut_arg("backup", |it| it.requires("proposed")))]
     Log {
         /// Begin after this position, such as T2-I434.
         #[arg(long, value_name = "POSITION")]
         after: Option<Position>,
-        /// Read this backup file instead of the running node.
-        #[arg(long, value_name = "BACKUP_FILE", requires = "proposed")]
-        backup: Option<PathBuf>,
+        #[command(flatten)]
+        backup: BackupFlags,
         /// Do not apply the backup. There are no replies then, and a command appears again for each
         /// retry.
         #[arg(long, requires = "backup")]
@@ -73,6 +81,7 @@ impl Operator {
         Operator {
             program: particulars::program(name),
             content: Content::of_any_service,
+            load: None,
             log_of_node: |_, _| lines_of(|_| bail!(UNTYPED)),
             log_of_backup: |_, _| lines_of(|_| bail!(UNTYPED)),
         }
@@ -96,6 +105,30 @@ impl Operator {
             log_of_backup: proposals::<P>,
             ..self
         }
+    }
+
+    /// Lets `backups --try-restore` load a backup. `start` gets the builder of a temporary node and
+    /// a temporary directory, and starts your state machine with them. **A store of your own must
+    /// be a new one in that directory**, because the backup replaces its content.
+    pub fn with_trial<N, F>(
+        mut self,
+        start: impl Fn(NodeBuilder, PathBuf) -> F + Send + Sync + 'static,
+    ) -> Operator
+    where
+        N: AsRef<Node> + Send + 'static,
+        F: Future<Output = Result<N, Box<dyn std::error::Error + Send + Sync>>> + Send + 'static,
+    {
+        self.load = Some(Arc::new(move |Trial { builder, directory }| {
+            let starting = Box::pin(start(builder, directory));
+            Box::pin(async move {
+                let started = starting.await.map_err(|error| anyhow!(error))?;
+                let node = started.as_ref().clone();
+                trial::applied(&node).await?;
+                node.halt().await;
+                Ok(None)
+            })
+        }));
+        self
     }
 
     /// Starts a node, which then forms or joins its cluster in the background. `start` gets the
@@ -176,19 +209,23 @@ impl Operator {
     async fn dispatch(&self, command: Choice) -> anyhow::Result<ExitCode> {
         match command {
             Choice::Common(command) => {
-                return command.run(&particulars::of(self.program, self.content)).await;
+                let load = |trial| self.load(trial);
+                return command.run(&particulars::of(self.program, self.content), &load).await;
             }
-            Choice::Log { after, backup: None, data, .. } => {
-                show_running(self.program, &data, Subject::Log { after }).await?;
-            }
-            Choice::Log { after, backup: Some(file), .. } => {
-                warn_if_only_image(&file);
-                check_types(self.content, &file)?;
-                print(self.program, (self.log_of_backup)(BackupContents::open(&file)?, after))
-                    .await?;
-            }
+            Choice::Log { after, backup, data, .. } => match backup.open(self.content).await? {
+                None => show_running(self.program, &data, Subject::Log { after }).await?,
+                Some(file) => {
+                    warn_if_only_image(&file.path);
+                    let lines = (self.log_of_backup)(BackupContents::open(&file.path)?, after);
+                    print(self.program, lines).await?;
+                }
+            },
         }
         Ok(ExitCode::SUCCESS)
+    }
+
+    fn load(&self, trial: Trial) -> Loading<'_> {
+        Box::pin(async move { self.load.as_ref().context(NO_TRIAL)?(trial).await })
     }
 
     fn inspector(&self, node: Node) -> Inspector {
@@ -246,6 +283,12 @@ impl FromArgMatches for OperatorCommand {
 
     fn update_from_arg_matches(&mut self, all: &ArgMatches) -> Result<(), clap::Error> {
         self.0.update_from_arg_matches(all)
+    }
+}
+
+impl fmt::Debug for Operator {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Operator").field("program", &self.program).finish_non_exhaustive()
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::Node;
 use raft_core::membership::Role;
-use raft_core_metrics::{Page, SecondsGauge};
+use raft_core_metrics::Page;
 use raft_core_ops::admin::{observations, status};
 use raft_core_ops::backup::plan::BackupPlan;
 use raft_core_ops::backup::request::noted_backup;
@@ -21,7 +21,6 @@ pub(crate) struct Replica {
     pub(crate) program: Program,
     pub(crate) data_dir: PathBuf,
     pub(crate) backups: BackupPlan,
-    pub(crate) last_backup: SecondsGauge,
     /// The limits of idempotency keys that this node's flags ask for.
     pub(crate) key_flags: Option<KeyFlags>,
     /// Tells the others that this node stops as soon as they can do without it.
@@ -42,7 +41,6 @@ impl Replica {
             program,
             data_dir: flags.node.data.path(),
             backups,
-            last_backup: SecondsGauge::default(),
             key_flags: flags.key_flags(),
             stop_requested: false.into(),
             stopping: CancellationToken::new(),
@@ -52,9 +50,8 @@ impl Replica {
     /// Returns the metrics of the node and its backups, followed by the program's own.
     pub(crate) fn metrics(&self, add_own: impl FnOnce(&mut Page)) -> String {
         let mut page = Page::new("host_");
-        self.backups.expose(&mut page);
-        let scheduled = self.last_backup.get().max(self.backups.newest());
-        if let Some(newest) = noted_backup(&self.data_dir).max(scheduled) {
+        self.backups.expose(&self.node, &mut page);
+        if let Some(newest) = noted_backup(&self.data_dir).max(self.backups.newest()) {
             let help = "Time of this node's newest backup, since 1970.";
             page.gauge("last_backup_timestamp_seconds", "", help, newest.as_secs());
         }
@@ -68,7 +65,7 @@ impl Replica {
         let mut observations = observations::of(&self.node, self.program);
         observations.extend(self.unfinished_upgrade());
         observations.extend(self.other_key_limits());
-        observations.extend(self.backups.observation());
+        observations.extend(self.backups.observations(&self.node));
         ManagerStatus {
             observations,
             key_flags: self.key_flags,

@@ -4,13 +4,14 @@
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
-use std::io::{Write as _, stderr};
 use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use raft_core_ops::backup::moment::MOMENT;
 use raft_core_ops::cli::assembly::spelling_in_use;
-use raft_core_ops::commands::BACKUPS_PATH;
+use raft_core_ops::cli::variables;
+use raft_core_ops::commands::{ACTION, BACKUPS_PATH};
 use toml::Value;
 
 use crate::embedded::commands::IGNORED;
@@ -82,7 +83,9 @@ impl Sources<'_> {
             };
             return ["backup-dir", "backup-url"].into_iter().find(is_set).or(Some("backup-dir"));
         }
-        if flag.get_id().as_str().starts_with(IGNORED) {
+        // These say what one command does, so no setting of an application may stand for them.
+        let id = flag.get_id().as_str();
+        if [IGNORED, MOMENT, ACTION].iter().any(|prefix| id.starts_with(prefix)) {
             return None;
         }
 
@@ -107,14 +110,7 @@ pub(super) fn warn_of_typos(program: &str, settings: &[Arg]) {
     let prefix = &variable(program, "");
     let longs = settings.iter().filter_map(Arg::get_long);
     let known = Vec::from_iter(longs.map(|long| variable(program, long)));
-
-    let given = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    for name in given.filter(|name| name.starts_with(prefix) && !known.contains(name)) {
-        let limit = ((name.len() - prefix.len()) / 4).min(2);
-        if let Some(meant) = known.iter().find(|it| strsim::osa_distance(it, &name) <= limit) {
-            let _ = writeln!(stderr(), "{program}: ignoring {name}; did you mean {meant}?");
-        }
-    }
+    variables::warn_of_typos(program, prefix, &known);
 }
 
 /// Lets a switch be set by `1`, `yes` and the like.

@@ -1,6 +1,8 @@
 //! Flags of a node that were added after the host's first release. A hosted application may have a
 //! flag of the same name by now, which then keeps its meaning.
 
+use std::time::Duration;
+
 use clap::builder::BoolishValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
@@ -43,6 +45,13 @@ pub(crate) const BACKUP_RECIPIENTS: Switch = Switch {
     help: "Encrypt all backups to these public keys from `age-keygen`, separated by commas",
 };
 
+pub(crate) const BACKUP_LOG_EVERY: Switch = Switch {
+    long: "backup-log-every",
+    heading: "Backups",
+    help: "Also archive the log at this interval, such as 10s, so that `restore` can reach any \
+           moment between the backups",
+};
+
 pub(crate) const SERVER_NAME: Switch = Switch {
     long: "server-name",
     heading: "Security",
@@ -65,6 +74,10 @@ pub(crate) const KEEP_REPLY_BYTES: Switch = Switch {
 
 impl Switch {
     pub(crate) fn number(&self, flags: &ArgMatches) -> Option<u32> {
+        flags.try_get_one(&self.id()).ok()?.copied()
+    }
+
+    pub(crate) fn time(&self, flags: &ArgMatches) -> Option<Duration> {
         flags.try_get_one(&self.id()).ok()?.copied()
     }
 
@@ -117,6 +130,7 @@ pub(crate) fn common() -> Vec<Arg> {
         KEEP_REPLY_BYTES.size_arg(),
         BACKUP_URL.arg().value_name("URL"),
         BACKUP_RECIPIENTS.arg().value_name("PUBLIC_KEYS").action(ArgAction::Append),
+        BACKUP_LOG_EVERY.arg().value_name("TIME").value_parser(period),
         SERVER_NAME.arg().value_name("DNS_NAME"),
     ]
 }
@@ -129,6 +143,10 @@ pub(crate) fn add_if_free(mut command: Command, flags: Vec<Arg>) -> Command {
         }
     }
     command
+}
+
+fn period(text: &str) -> Result<Duration, &'static str> {
+    raft_core_input::duration(text).ok_or("expected a time, such as 10s or 5min")
 }
 
 fn size(text: &str) -> Result<u64, &'static str> {

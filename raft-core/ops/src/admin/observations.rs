@@ -1,5 +1,5 @@
 //! What refuses or endangers writes at a node that may pass all checks: its network, clock, disk
-//! and data, and the hold after a restore.
+//! and data, the hold after a restore, and background tasks that fail.
 
 use std::time::Duration;
 
@@ -30,7 +30,12 @@ pub fn of(node: &Node, program: Program) -> Vec<Check> {
         versions(node),
         fence(node, program),
     ];
-    single.into_iter().flatten().chain(alarms(node.storage_health(), program)).collect()
+    let mut all = Vec::from_iter(single.into_iter().flatten());
+    all.extend(alarms(node.storage_health(), program));
+    for (task, error) in node.task_errors().all() {
+        all.extend(error.map(|detail| Check { name: task.into(), is_met: false, detail }));
+    }
+    all
 }
 
 /// Describes the hold of a restored cluster, if there is one. It fails `/readyz`, but not `health`,

@@ -2,22 +2,25 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
-use bytes::{Buf as _, Bytes};
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
 use futures_util::TryStreamExt as _;
-use futures_util::stream::BoxStream;
+use object_store::aws::Checksum;
 use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt as _, PutPayload, PutPayloadMut, RetryConfig};
-use telegraph_proto::diagnosis::with_causes;
-use tokio::runtime::Handle;
+use object_store::{
+    BackoffConfig, MultipartUpload, ObjectStore, ObjectStoreExt as _, PutPayload, PutPayloadMut,
+    RetryConfig,
+};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
-use tokio::time::timeout;
 
+use crate::backup::answer::{answer, failed};
 use crate::backup::credentials;
+use crate::backup::download::Download;
 use crate::backup::output::BLOCK_BYTES;
 
 /// Smallest part of an upload. One part is in memory at a time.
@@ -26,12 +29,29 @@ const PART_BYTES: u64 = 8 << 20;
 /// Number of parts to aim for at most. S3 takes 10,000, and the size is only an estimate.
 const PARTS: u64 = 4000;
 
-/// Time for any answer but that to a part.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+/// Retries of the parts of an upload. They span at least a minute, because all earlier parts are
+/// lost with the one that fails.
+const PART_RETRIES: RetryConfig = RetryConfig {
+    backoff: BackoffConfig {
+        init_backoff: Duration::from_secs(4),
+        max_backoff: Duration::from_secs(10),
+        base: 2.0,
+    },
+    max_retries: 15,
+    retry_timeout: Duration::from_mins(15),
+};
+
+/// Creates a client, and blocks. With `true`, it sends checksums.
+type Connect = Box<dyn Fn(RetryConfig, bool) -> Result<Arc<dyn ObjectStore>> + Send + Sync>;
 
 pub(crate) struct Bucket {
     client: Arc<dyn ObjectStore>,
     prefix: Path,
+    connect: Connect,
+    /// Present once the store has asked for checksums, as it does with Object Lock.
+    with_checksums: OnceLock<Arc<dyn ObjectStore>>,
+    /// Whether the settings are known to be right, so that a failure is worth waiting out.
+    was_listed: AtomicBool,
 }
 
 impl Bucket {
@@ -39,11 +59,24 @@ impl Bucket {
     pub(super) fn open(name: &str, prefix: &str) -> Result<Bucket> {
         // This fails if the program has chosen a provider, which then serves.
         let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-        let retry = RetryConfig { max_retries: 4, ..RetryConfig::default() };
-        let client = credentials::from_environment()?.with_bucket_name(name).with_retry(retry);
+        let builder = credentials::from_environment()?.with_bucket_name(name);
+        let connect: Connect = Box::new(move |retries, sends_checksums| {
+            let mut builder = builder.clone().with_retry(retries);
+            if sends_checksums {
+                builder = builder.with_checksum_algorithm(Checksum::SHA256);
+            }
+            Ok(Arc::new(builder.build().map_err(failed)?))
+        });
+        Bucket::new(connect, prefix)
+    }
+
+    fn new(connect: Connect, prefix: &str) -> Result<Bucket> {
         Ok(Bucket {
-            client: Arc::new(client.build().map_err(failed)?),
+            client: connect(few_retries(), false)?,
             prefix: Path::parse(prefix)?,
+            connect,
+            with_checksums: OnceLock::new(),
+            was_listed: false.into(),
         })
     }
 
@@ -59,6 +92,7 @@ impl Bucket {
                 sizes.insert(Path::from_iter(parts).into(), object.size);
             }
         }
+        self.was_listed.store(true, Ordering::Relaxed);
         Ok(sizes)
     }
 
@@ -74,14 +108,26 @@ impl Bucket {
         let writing = spawn_blocking(move || write(&mut Outgoing(sender)));
         let part_bytes = PART_BYTES.max(estimated_bytes / PARTS) as usize;
         let mut rest = Bytes::new();
-        let mut part = next_part(&mut blocks, &mut rest, part_bytes).await;
+        let part = next_part(&mut blocks, &mut rest, part_bytes).await;
         if part.content_length() < part_bytes {
             let written = writing.await??;
-            self.client.put(&path, part).await.map_err(failed)?;
+            if let Err(error) = self.put_whole(&path, part.clone()).await {
+                self.turn_checksums_on(error)?;
+                self.put_whole(&path, part).await?;
+            }
             return Ok(written);
         }
-        let mut upload = answer(self.client.put_multipart(&path)).await?;
+
+        let mut upload = match self.begin_upload(&path, part.clone()).await {
+            Ok(upload) => upload,
+            Err(error) => {
+                self.turn_checksums_on(error)?;
+                self.begin_upload(&path, part.clone()).await?
+            }
+        };
+        drop(part);
         let uploading = async {
+            let mut part = next_part(&mut blocks, &mut rest, part_bytes).await;
             while part.content_length() > 0 {
                 upload.put_part(part).await.map_err(failed)?;
                 part = next_part(&mut blocks, &mut rest, part_bytes).await;
@@ -98,17 +144,61 @@ impl Bucket {
         outcome
     }
 
-    pub(super) async fn delete(&self, name: &str) -> Result<()> {
-        answer(self.client.delete(&self.path(name)?)).await
+    async fn put_whole(&self, path: &Path, content: PutPayload) -> Result<()> {
+        let client = self.with_checksums.get().unwrap_or(&self.client);
+        client.put(path, content).await.map(drop).map_err(failed)
     }
 
-    /// Returns the object that the URL itself names, to be read on a blocking thread.
-    pub(super) async fn get(&self) -> Result<Box<dyn Read + Send>> {
+    async fn begin_upload(
+        &self,
+        path: &Path,
+        first: PutPayload,
+    ) -> Result<Box<dyn MultipartUpload>> {
+        let client = (self.connect)(PART_RETRIES, self.with_checksums.get().is_some())?;
+        let mut upload = answer(client.put_multipart(path)).await?;
+        if let Err(error) = upload.put_part(first).await {
+            let _ = answer(upload.abort()).await;
+            return Err(failed(error));
+        }
+        Ok(upload)
+    }
+
+    /// Returns the error, unless it is the store's first demand for checksums.
+    fn turn_checksums_on(&self, error: anyhow::Error) -> Result<()> {
+        let said = error.to_string().to_lowercase();
+        let is_demand = said.contains("checksum") || said.contains("md5");
+        if !is_demand || self.with_checksums.set((self.connect)(few_retries(), true)?).is_err() {
+            return Err(error);
+        }
+        Ok(())
+    }
+
+    /// If the keys lack the right, the error is of the kind `PermissionDenied`.
+    pub(super) async fn delete(&self, name: &str) -> Result<()> {
+        match answer(self.client.delete(&self.path(name)?)).await {
+            Err(error) if error.to_string().contains("AccessDenied") => {
+                Err(io::Error::new(io::ErrorKind::PermissionDenied, error).into())
+            }
+            other => other,
+        }
+    }
+
+    /// Returns an object, to be read on a blocking thread. Without a name, it is that of the URL.
+    pub(super) async fn get(&self, name: &str) -> Result<Box<dyn Read + Send>> {
+        let client = Arc::clone(&self.client);
+        if !name.is_empty() {
+            let is_patient = self.was_listed.load(Ordering::Relaxed);
+            return Ok(Box::new(Download::begin(client, self.path(name)?, is_patient).await?));
+        }
         let advice = "failed to read this object; name one that `backups s3://BUCKET/PREFIX` lists";
         ensure!(!self.prefix.as_ref().is_empty(), advice);
-        let blocks = answer(self.client.get(&self.prefix)).await.context(advice)?.into_stream();
-        Ok(Box::new(Incoming { blocks, unread: Bytes::new() }))
+        Ok(Box::new(Download::begin(client, self.prefix.clone(), false).await.context(advice)?))
     }
+}
+
+/// Lets a wrong setting fail within a second or two.
+fn few_retries() -> RetryConfig {
+    RetryConfig { max_retries: 4, ..RetryConfig::default() }
 }
 
 /// Returns exactly `length` bytes, as some stores demand, or fewer at the end.
@@ -128,24 +218,6 @@ async fn next_part(
     part.freeze()
 }
 
-async fn answer<T>(call: impl Future<Output = object_store::Result<T>>) -> Result<T> {
-    let answered = timeout(ANSWER_TIMEOUT, call).await;
-    answered
-        .map_err(|_| anyhow!("the store has not answered in {ANSWER_TIMEOUT:?}"))?
-        .map_err(failed)
-}
-
-/// Reduces an error to one line of bounded length, because `status` shows what the store has said.
-fn failed(error: object_store::Error) -> anyhow::Error {
-    let whole = with_causes(&error);
-    let element = |name: &str| Some(whole.split_once(name)?.1.split_once('<')?.0);
-    let text = match element("<Code>") {
-        Some(code) => format!("the store answers {code}: {}", element("<Message>").unwrap_or("")),
-        None => anyhow::Error::new(error).root_cause().to_string(),
-    };
-    anyhow!("{:.400}", text.replace(char::is_control, " "))
-}
-
 struct Outgoing(mpsc::Sender<Bytes>);
 
 impl Write for Outgoing {
@@ -162,22 +234,6 @@ impl Write for Outgoing {
     }
 }
 
-struct Incoming {
-    blocks: BoxStream<'static, object_store::Result<Bytes>>,
-    unread: Bytes,
-}
-
-impl Read for Incoming {
-    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
-        while self.unread.is_empty() {
-            let next = Handle::current().block_on(answer(self.blocks.try_next()));
-            let Some(block) = next.map_err(io::Error::other)? else { break };
-            self.unread = block;
-        }
-        (&mut self.unread).reader().read(to)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use object_store::memory::InMemory;
@@ -186,7 +242,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_backup_that_was_written_to_its_end_becomes_an_object() {
-        let bucket = Bucket { client: Arc::new(InMemory::new()), prefix: "a".into() };
+        let memory = Arc::new(InMemory::new());
+        let bucket = Bucket::new(Box::new(move |_, _| Ok(memory.clone())), "a").unwrap();
         bucket.client.put(&"ab/other".into(), PutPayload::new()).await.unwrap();
         for length in [0, 9, PART_BYTES, 2 * PART_BYTES + 1] {
             for is_whole in [false, true] {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::{Certificate, ClientOptions};
 use raft_core_disk::text;
 
@@ -53,12 +53,20 @@ pub(super) fn from_environment() -> Result<AmazonS3Builder> {
         }
     }
     let mut builder = AmazonS3Builder::new().with_client_options(options);
+    // Object Lock needs it. Another store may not know it, and gets it only when it asks.
+    if is_aws(&variables) {
+        builder = builder.with_checksum_algorithm(Checksum::SHA256);
+    }
     for (name, value) in variables.iter().filter(|(name, _)| name.starts_with("AWS_")) {
         if let Ok(key) = name.to_lowercase().parse() {
             builder = builder.with_config(key, value);
         }
     }
     Ok(builder)
+}
+
+fn is_aws(variables: &Variables) -> bool {
+    endpoint(variables).is_none_or(|it| it.contains(".amazonaws.com"))
 }
 
 fn endpoint(variables: &Variables) -> Option<&String> {
@@ -91,7 +99,7 @@ fn with_secrets(mut variables: Variables) -> Result<Variables> {
         ensure!(variables.get(name).is_none_or(is_usable), "{name} must be a single word");
     }
     // The role of an EC2 instance is of no use at another store.
-    let may_have_role = endpoint(&variables).is_none_or(|it| it.contains(".amazonaws.com"))
+    let may_have_role = is_aws(&variables)
         && !variables
             .get("AWS_EC2_METADATA_DISABLED")
             .is_some_and(|it| it.eq_ignore_ascii_case("true"));

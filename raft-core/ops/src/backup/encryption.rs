@@ -44,6 +44,13 @@ impl Recipients {
         Ok(recipients)
     }
 
+    /// Returns the keys in a form that does not depend on their order.
+    pub(super) fn canonical(&self) -> String {
+        let mut keys = self.0.clone();
+        keys.sort();
+        keys.join(",")
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -120,7 +127,14 @@ impl Identity {
             Err(age::DecryptError::NoMatchingKeys) => {
                 bail!("it is encrypted to other keys than those of --identity")
             }
-            Err(error) => bail!("it is damaged or cut short: {error}"),
+            // The store has failed, which says nothing about the backup.
+            Err(age::DecryptError::Io(error)) if error.kind() == io::ErrorKind::Other => {
+                Err(error.into())
+            }
+            Err(error) => {
+                let why = format!("it is damaged or cut short: {error}");
+                Err(io::Error::new(io::ErrorKind::InvalidData, why).into())
+            }
         }
     }
 

@@ -1,12 +1,23 @@
 //! Entry points for `tests/fuzz`. Each panics if a property is violated.
 
-use crate::backup::ini;
+use crate::backup::history::History;
 use crate::backup::inventory::{BackupName, Inventory};
+use crate::backup::piece::is_surplus;
+use crate::backup::source::BUNDLE_MAGIC;
+use crate::backup::{bundle, ini, moment};
 
 /// Reads the names in a store, one on each line, and returns `true` if it has a backup. Retention
-/// deletes only listed backups of the same history, and never the newest one.
+/// deletes only listed backups of the same history, and never the newest one or its pieces.
 #[must_use]
 pub fn listing(names: &str) -> bool {
+    // The same text serves as the value of `--until`, and as a bundle.
+    let _ = moment::point(names);
+    if names.as_bytes().starts_with(BUNDLE_MAGIC)
+        && let Ok(directory) = tempfile::tempdir()
+    {
+        return bundle::unpack(names.as_bytes(), directory.path()).is_ok();
+    }
+
     let inventory = Inventory(names.lines().map(|name| (name.to_owned(), 1)).collect());
     let backups = inventory.backups();
     for backup in &backups {
@@ -18,6 +29,14 @@ pub fn listing(names: &str) -> bool {
     for surplus in inventory.surplus(&newest.history, 60_000, 1) {
         assert!(surplus.history == newest.history && surplus < *newest, "{surplus} is deleted");
     }
+
+    let history = History::within(&inventory, &newest.history);
+    assert!(history.chains().iter().all(|it| it.first.index <= it.last.index));
+    for piece in history.pieces_after(newest.last).map(ToString::to_string) {
+        assert!(inventory.0.contains_key(&piece), "{piece} is not in the store");
+        assert!(!is_surplus(&piece, newest), "{piece} is deleted");
+    }
+    assert_ne!(inventory.longer_history(newest, false).as_ref(), Some(newest));
     true
 }
 

@@ -3,6 +3,7 @@
 //! ```text
 //! HISTORY/20270101T120000Z-T5-I77.backup.age    time and last position; `.age` if encrypted
 //! HISTORY/members/MARK                          empty; one for each data directory that took part
+//! HISTORY/lineage/ID[.restored]                 empty; the installation, and how the history began
 //! ```
 //!
 //! Invariant: a cluster counts and deletes only in a history that has the mark of one of its
@@ -17,7 +18,9 @@ use sha2::{Digest as _, Sha256};
 
 use crate::clock::utc;
 
-const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
+pub(super) const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
+const LINEAGE: &str = "/lineage/";
+const RESTORED: &str = ".restored";
 const MEMBERS: &str = "/members/";
 
 /// Length of a mark, and of the id of a history, which is its first mark.
@@ -38,11 +41,10 @@ impl BackupName {
         let mut parts = path.rsplit('/');
         let (stem, extension) = parts.next()?.split_once('.')?;
         let (time, last) = stem.split_once('-')?;
-        let time = NaiveDateTime::parse_from_str(time, TIME_FORMAT).ok()?.and_utc();
         let name = BackupName {
             history: parts.next().filter(|it| is_mark(it))?.into(),
             last: last.parse().ok()?,
-            time_unix_ms: time.timestamp_millis().try_into().ok()?,
+            time_unix_ms: parse_time(time)?,
             is_encrypted: extension == "backup.age",
         };
         path.ends_with(&name.to_string()).then_some(name)
@@ -55,6 +57,17 @@ impl std::fmt::Display for BackupName {
         let extension = if self.is_encrypted { "backup.age" } else { "backup" };
         write!(f, "{}/{time}-{}.{extension}", self.history, self.last)
     }
+}
+
+pub(super) fn parse_time(text: &str) -> Option<u64> {
+    let time = NaiveDateTime::parse_from_str(text, TIME_FORMAT).ok()?;
+    time.and_utc().timestamp_millis().try_into().ok()
+}
+
+/// Returns the name that records where the history of this node's cluster comes from.
+pub(super) fn lineage_mark(history: &str, node: &Node) -> String {
+    let beginning = if node.lineage_id() == node.cluster_id() { "" } else { RESTORED };
+    format!("{history}{LINEAGE}{}{beginning}", node.lineage_id())
 }
 
 pub(super) fn is_mark(text: &str) -> bool {
@@ -114,11 +127,36 @@ impl Inventory {
     }
 
     /// Returns a backup of another history that has come further than that of `chosen` ever did. A
-    /// restore continues the index, and a reinstallation begins anew.
-    pub(crate) fn longer_history(&self, chosen: &BackupName) -> Option<BackupName> {
-        let all = self.backups().into_iter();
-        let longest = all.max_by_key(|it| (it.last.index, it.history == chosen.history));
-        longest.filter(|it| it.history != chosen.history)
+    /// restore continues the index, and a reinstallation begins anew. A history that a restore has
+    /// left behind does not count. `is_restored` is what the content of `chosen` has shown.
+    pub(crate) fn longer_history(
+        &self,
+        chosen: &BackupName,
+        is_restored: bool,
+    ) -> Option<BackupName> {
+        let newest =
+            BTreeMap::from_iter(self.backups().into_iter().map(|it| (it.history.clone(), it)));
+        // Releases before 0.1.3 have recorded no lineage.
+        let lineages = BTreeMap::from_iter(self.0.keys().filter_map(|it| it.split_once(LINEAGE)));
+        let lineage = |of: &BackupName| lineages.get(&*of.history).copied();
+
+        let replaces = |later: &BackupName, earlier: &BackupName| {
+            let began_by_restore = lineage(later).is_some_and(|it| it.ends_with(RESTORED))
+                || (is_restored && later.history == chosen.history);
+            let is_related = lineage(later).zip(lineage(earlier)).is_none_or(|(later, earlier)| {
+                later.trim_end_matches(RESTORED) == earlier.trim_end_matches(RESTORED)
+            });
+            // The terms of a restored cluster begin above all earlier ones.
+            let is_later =
+                later.last.term > earlier.last.term && later.time_unix_ms >= earlier.time_unix_ms;
+            began_by_restore && is_related && is_later
+        };
+
+        let current = newest.values().filter(|it| {
+            it.history == chosen.history || !newest.values().any(|later| replaces(later, it))
+        });
+        let longest = current.max_by_key(|it| (it.last.index, it.history == chosen.history));
+        longest.filter(|it| it.history != chosen.history).cloned()
     }
 }
 
@@ -167,9 +205,22 @@ mod tests {
     }
 
     #[test]
+    fn a_history_that_a_restore_has_left_behind_is_not_recommended() {
+        let ours = inventory().backups().pop_first().unwrap();
+        assert_eq!(inventory().longer_history(&ours, true), None);
+
+        for (lineage, is_doubted) in [("same", false), ("other", true)] {
+            let mut inventory = inventory();
+            inventory.0.insert(format!("{OURS}/lineage/same.restored"), 0);
+            inventory.0.insert(format!("00000000000000bb/lineage/{lineage}"), 0);
+            assert_eq!(inventory.longer_history(&ours, false).is_some(), is_doubted);
+        }
+    }
+
+    #[test]
     fn only_the_backups_of_a_shorter_history_are_doubted() {
         for backup in inventory().backups() {
-            let longer = inventory().longer_history(&backup).map(|it| it.last.index);
+            let longer = inventory().longer_history(&backup, false).map(|it| it.last.index);
             assert_eq!(longer, (backup.history == OURS).then_some(900));
         }
     }

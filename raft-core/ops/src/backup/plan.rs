@@ -3,19 +3,30 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, join_all};
 use raft_core::{Node, NodeBuilder};
 use raft_core_metrics::Page;
-use telegraph_proto::admin::Check;
+use telegraph_proto::admin::{Check, ScheduledBackupReply};
 use tokio::task::JoinSet;
+use tokio::time::sleep;
+use tonic::Status;
 
-use crate::backup::archive::Archive;
+use crate::backup::archive::{Archive, Report, TICK, has_cluster};
 use crate::backup::encryption::Recipients;
+use crate::backup::findings::Shared;
 use crate::backup::location::{backups_below, veto};
+use crate::backup::log_archive::{KEEP_LOG_BYTES, LogArchive};
 use crate::backup::schedule::{self, BackupSchedule, Notice};
 use crate::backup::store::{Store, bucket_of};
-use crate::clock::utc;
 use crate::http::client_threads::ClientThreads;
 use crate::program::Program;
+
+/// Name of the observation about encryption, and of its failure.
+const ENCRYPTION: &str = "encryption";
+
+/// Time beyond its period after which the archived log counts as failing: enough for an election
+/// and a retry.
+const LOG_GRACE: Duration = Duration::from_mins(2);
 
 /// A setting that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -32,9 +43,7 @@ fn wrong(flag: &'static str) -> impl Fn(anyhow::Error) -> WrongPlan {
 /// Clones share what the node has found.
 #[derive(Clone, Debug, Default)]
 pub struct BackupPlan {
-    local: Option<BackupSchedule>,
-    /// Keeps the `local` backups, if they are encrypted.
-    encrypted: Option<Arc<Archive>>,
+    local: Option<Arc<Archive>>,
     uploads: Option<Arc<Archive>>,
 }
 
@@ -44,6 +53,7 @@ impl BackupPlan {
         local: Option<BackupSchedule>,
         uploads: Option<BackupSchedule>,
         recipients: &[String],
+        log_every: Option<Duration>,
     ) -> Result<BackupPlan, WrongPlan> {
         let require = |holds: bool, flag, why: &str| {
             holds.then_some(()).ok_or_else(|| WrongPlan { flag, why: why.into() })
@@ -60,9 +70,22 @@ impl BackupPlan {
             require(every.as_secs() >= 60, "backup-every", "must be at least a minute")?;
             require(*keep > 0, "backup-keep", "must be at least 1")?;
         }
-        let archive = |schedule| Arc::new(Archive::new(schedule, recipients.clone()));
-        let encrypted = local.clone().filter(|_| !recipients.is_empty()).map(archive);
-        Ok(BackupPlan { local, encrypted, uploads: uploads.map(archive) })
+        if let Some(every) = log_every {
+            let flag = "backup-log-every";
+            require(
+                local.is_some() || uploads.is_some(),
+                flag,
+                "needs --backup-dir or --backup-url",
+            )?;
+            let is_usable = (Duration::from_secs(1)..=Duration::from_hours(24)).contains(&every);
+            require(is_usable, flag, "must be between a second and a day")?;
+        }
+
+        let archive = |schedule| {
+            let recipients = recipients.clone();
+            Arc::new(Archive { schedule, recipients, log_every, shared: Shared::default() })
+        };
+        Ok(BackupPlan { local: local.map(archive), uploads: uploads.map(archive) })
     }
 
     /// Checks the AWS variables and files. The store is not called, because it may be away.
@@ -77,6 +100,15 @@ impl BackupPlan {
         self.local.is_none() && self.uploads.is_none()
     }
 
+    fn locations(&self) -> impl Iterator<Item = &Arc<Archive>> {
+        self.local.iter().chain(&self.uploads)
+    }
+
+    /// Returns how much log the node must keep behind its snapshot.
+    pub fn keep_log_bytes(&self) -> u64 {
+        if self.locations().any(|it| it.log_every.is_some()) { KEEP_LOG_BYTES } else { 0 }
+    }
+
     /// Implements `--wait-for-restore`: the node forms no cluster while a location holds backups.
     /// Damaged ones count too, because they also show that the service has existed.
     pub fn wait_for_restore(&self, node: NodeBuilder, program: Program) -> NodeBuilder {
@@ -85,7 +117,7 @@ impl BackupPlan {
     }
 
     fn local_veto(&self, program: Program) -> Option<String> {
-        let directory = &self.local.as_ref()?.directory;
+        let directory = &self.local.as_ref()?.schedule.directory;
         let found = backups_below(directory).map_err(|error| format!("{error:#}"));
         veto(program, "the backup directory", directory, found.map(|all| !all.is_empty()))
     }
@@ -93,9 +125,8 @@ impl BackupPlan {
     /// Other nodes wait for the answer, so it comes from the last listing.
     fn bucket_veto(&self, program: Program) -> Option<String> {
         let archive = self.uploads.as_ref()?;
-        let findings = archive.findings();
-        let listed = findings.has_backups.ok_or_else(|| "it has not answered yet".into());
-        let found = findings.error.clone().map_or(listed, Err);
+        let found = archive.findings().has_backups.clone();
+        let found = found.unwrap_or_else(|| Err("it has not answered yet".into()));
         veto(program, "the bucket", &archive.schedule.directory, found)
     }
 
@@ -106,61 +137,184 @@ impl BackupPlan {
         name: &str,
         report: impl Fn(Notice<'_>) + Clone + Send + Sync + 'static,
     ) {
+        if self.is_empty() {
+            return;
+        }
         let mut threads = Vec::new();
         let mut tasks = JoinSet::new();
-        // Hashing, TLS and a hanging disk must delay neither consensus nor the other location.
-        for archive in self.encrypted.iter().chain(&self.uploads) {
-            match ClientThreads::single("backups") {
-                Ok(thread) => {
-                    let archive = Arc::clone(archive);
-                    let node = node.clone();
-                    let report = report.clone();
-                    tasks
-                        .spawn_on(async move { archive.run(&node, &report).await }, &thread.handle);
-                    threads.push(thread);
-                }
-                Err(error) => archive.findings().error = Some(error.to_string()),
+        // Hashing, TLS and a hanging disk must delay neither consensus nor another of these tasks.
+        let mut spawn = |task: &'static str, work: BoxFuture<'static, ()>| {
+            let started = ClientThreads::single("backups");
+            node.task_errors().record(task, "start a thread", &started);
+            if let Ok(thread) = started {
+                tasks.spawn_on(work, &thread.handle);
+                threads.push(thread);
             }
-        }
-        if let Some(plain) = self.local.filter(|_| self.encrypted.is_none()) {
-            schedule::run(plain, node, name, report).await;
-        }
-        tasks.join_all().await;
-    }
-
-    /// Returns the time of the newest upload or encrypted backup, since 1970.
-    pub fn newest(&self) -> Option<Duration> {
-        let archives = self.encrypted.iter().chain(&self.uploads);
-        archives.filter_map(|it| it.findings().newest_unix_ms).max().map(Duration::from_millis)
-    }
-
-    /// Describes the uploads for `status`.
-    pub fn observation(&self) -> Option<Check> {
-        let archive = self.uploads.as_ref()?;
-        let findings = archive.findings();
-        let url = archive.schedule.directory.display();
-        let is_late = findings.due_since.is_some_and(|it| it.elapsed() > archive.schedule.every);
-        let problem =
-            findings.error.as_deref().or(is_late.then_some("they take longer than --backup-every"));
-        let newest = match findings.newest_unix_ms {
-            Some(time) => {
-                format!("the newest backup in {url} is from {}", utc(time).format("%FT%TZ"))
-            }
-            None => format!("no backup of this cluster was found in {url} yet"),
         };
-        let detail =
-            problem.map_or(newest.clone(), |why| format!("uploads fail ({why}); {newest}"));
-        Some(Check { name: "upload".into(), is_met: problem.is_none(), detail })
+
+        for archive in self.locations() {
+            let work = make_backups(Arc::clone(archive), node.clone(), name.into(), report.clone());
+            spawn(archive.tasks().backups, Box::pin(work));
+
+            let Some(every) = archive.log_every else { continue };
+            let task = archive.tasks().log;
+            let archive = Arc::clone(archive);
+            let node = node.clone();
+            let report = report.clone();
+            let work = async move {
+                LogArchive { archive: &archive, node: &node, every }.run(&report).await
+            };
+            spawn(task, Box::pin(work));
+        }
+
+        loop {
+            sleep(TICK).await;
+            self.watch(&node, &report);
+        }
     }
 
-    /// Writes the metrics of the uploads, if there are any.
-    pub fn expose(&self, page: &mut Page) {
+    /// Records the failures that no task can report itself, because it hangs or seems to succeed.
+    fn watch(&self, node: &Node, report: Report<'_>) {
+        let errors = node.task_errors();
+        let fail = |task, error: &str| {
+            if errors.fail(task, error) {
+                report(Notice::TaskFailed { task, error });
+            }
+        };
+
+        for archive in self.locations() {
+            let tasks = archive.tasks();
+            if archive.is_late() && !errors.is_failing(tasks.backups) {
+                archive.fail(node, "they take longer than --backup-every", report);
+            }
+            let lags =
+                archive.log_every.is_some_and(|it| unarchived(archive, node) > it + LOG_GRACE);
+            if lags && !errors.is_failing(tasks.log) {
+                fail(tasks.log, "the archived log is behind: the store is slow, or lacks a backup");
+            }
+        }
+
+        let Some(mixed) = self.locations().find(|it| it.findings().has_lost_encryption) else {
+            errors.clear(ENCRYPTION);
+            return;
+        };
+        let error = format!(
+            "backups in {} were encrypted, and newer ones are NOT. Give all members \
+             --backup-recipients, run `backup --scheduled`, and delete the plain ones. If you want \
+             plain backups, move the encrypted ones away",
+            mixed.schedule.directory.display()
+        );
+        fail(ENCRYPTION, &error);
+    }
+
+    /// Makes a backup in each location now, and waits until all are stored.
+    pub async fn back_up_now(&self, node: &Node) -> Result<ScheduledBackupReply, Status> {
+        let refuse = |why: &str| Err(Status::failed_precondition(why));
+        if self.is_empty() {
+            return refuse("this member has neither --backup-dir nor --backup-url; name a file");
+        }
+        if !has_cluster(node) {
+            return refuse("the cluster takes no writes yet, so it makes no backups; see `status`");
+        }
+
+        let outcomes = join_all(self.locations().map(|it| it.shared.request())).await;
+        let mut files = Vec::new();
+        let mut failures = Vec::new();
+        for (archive, outcome) in self.locations().zip(outcomes) {
+            let location = archive.schedule.directory.display();
+            match outcome {
+                Ok(file) => files.push(file.display().to_string()),
+                Err(why) => failures.push(format!("no backup was made in {location}: {why}")),
+            }
+        }
+        if failures.is_empty() {
+            return Ok(ScheduledBackupReply { files });
+        }
+        failures.extend(files.iter().map(|file| format!("{file} was made")));
+        refuse(&failures.join("; "))
+    }
+
+    /// Returns the time of the newest scheduled backup, since 1970.
+    pub fn newest(&self) -> Option<Duration> {
+        self.locations()
+            .filter_map(|it| it.findings().newest_unix_ms)
+            .max()
+            .map(Duration::from_millis)
+    }
+
+    /// Describes for `status` what is in order. Failures are among the errors of the node's tasks.
+    pub fn observations(&self, node: &Node) -> Vec<Check> {
+        let mut all = Vec::new();
+        let mut add = |task: &str, detail: String| {
+            if !node.task_errors().is_failing(task) {
+                all.push(Check { name: task.into(), is_met: true, detail });
+            }
+        };
+
+        for archive in self.locations() {
+            let tasks = archive.tasks();
+            add(tasks.backups, archive.describe_newest());
+            if let Some(every) = archive.log_every {
+                let state = if archive.is_in_charge(node) {
+                    format!("it lacks the last {} s", unarchived(archive, node).as_secs())
+                } else {
+                    "the leader does that".into()
+                };
+                add(tasks.log, format!("the log is archived every {every:?}; {state}"));
+            }
+            if archive.findings().may_not_delete {
+                let detail =
+                    "the keys may not delete, so only a lifecycle rule removes old backups";
+                add(tasks.retention, detail.into());
+            }
+        }
+        if let Some(archive) = self.locations().next() {
+            let state = if archive.recipients.is_empty() { "not encrypted" } else { "encrypted" };
+            add(ENCRYPTION, format!("backups are {state}"));
+        }
+        all
+    }
+
+    /// Writes the metrics of the uploads and of the archived log, if there are any.
+    pub fn expose(&self, node: &Node, page: &mut Page) {
+        if let Some(every) = self.locations().find_map(|it| it.log_every) {
+            let help = "Time between two pieces of the archived log.";
+            page.gauge("log_archive_period_seconds", "", help, every.as_secs_f64());
+            for archive in self.locations() {
+                let kind = if archive.is_bucket() { "bucket" } else { "directory" };
+                let help = "Span of the latest writes that the archived log lacks.";
+                let seconds = unarchived(archive, node).as_secs();
+                page.gauge("unarchived_seconds", &format!(r#"location="{kind}""#), help, seconds);
+            }
+        }
+
         let Some(archive) = &self.uploads else { return };
         let newest_ms = archive.findings().newest_unix_ms.unwrap_or(0);
         let help = "Unix time of this cluster's newest backup in the bucket; 0 if none is known.";
         page.gauge("last_upload_timestamp_seconds", "", help, newest_ms / 1000);
-        let is_failing = self.observation().is_some_and(|it| !it.is_met);
+        let is_failing = node.task_errors().is_failing(archive.tasks().backups);
         let help = "1 while uploads of backups fail here, or take longer than their period.";
         page.gauge("upload_failing", "", help, u8::from(is_failing));
     }
+}
+
+async fn make_backups(
+    archive: Arc<Archive>,
+    node: Node,
+    name: String,
+    report: impl Fn(Notice<'_>) + Send + Sync + 'static,
+) {
+    // Pieces need the folder of a history, so a directory with them is kept by names too.
+    if archive.is_bucket() || !archive.recipients.is_empty() || archive.log_every.is_some() {
+        archive.run(&node, &report).await;
+    } else {
+        schedule::run(&archive.shared, archive.schedule.clone(), node, &name, report).await;
+    }
+}
+
+/// Returns the span of the writes that a restore from a location would lack now. It is zero at a
+/// node that leaves the location to the leader.
+fn unarchived(archive: &Archive, node: &Node) -> Duration {
+    let behind = archive.findings().archived.filter(|it| it.index < node.status().applied.index);
+    behind.map_or(Duration::ZERO, |it| it.was_current.elapsed())
 }

@@ -15,6 +15,9 @@ use raft_core_disk::{Disk as _, RealDisk, Replacement};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
+use crate::backup::findings::{OF_DIRECTORY, Requests, Shared};
+use crate::backup::inventory::BackupName;
+use crate::backup::store::files_of_histories;
 use crate::clock;
 
 /// End of the names of backups. The time before it sorts them by age.
@@ -53,8 +56,6 @@ pub struct BackupSchedule {
 /// What the program should log or count.
 #[derive(Debug)]
 pub enum Notice<'a> {
-    /// Time of the newest backup, since 1970.
-    Newest(Duration),
     Made {
         path: &'a Path,
         last: Position,
@@ -71,6 +72,11 @@ pub enum Notice<'a> {
     /// The same for a bucket.
     UploadFailed {
         url: &'a Path,
+        error: &'a str,
+    },
+    /// The archiving of the log or the retention fails. The text says which, and where.
+    TaskFailed {
+        task: &'static str,
         error: &'a str,
     },
     /// A file with the name of a backup is neither counted nor deleted.
@@ -93,21 +99,23 @@ struct Checked {
     /// Intact backups of this cluster, with the times of their last changes.
     own: HashSet<(PathBuf, SystemTime)>,
     reported: HashSet<PathBuf>,
+    /// Time of the newest backup, since 1970.
+    newest: Option<Duration>,
 }
 
-/// Makes backups until the node stops. A restart does not change when the next one is due.
+/// Makes backups until it is dropped. A restart does not change when the next one is due.
 /// The names of the files begin with `name`.
-pub async fn run(
+pub(super) async fn run(
+    shared: &Shared,
     schedule: BackupSchedule,
     node: Node,
     name: &str,
     report: impl Fn(Notice<'_>) + Send + Sync + 'static,
 ) {
     let owner = Owner { prefix: format!("{name}-"), report: Arc::new(report) };
-    let (mut is_reported, mut status) = (false, node.watch_status());
     // A node that belongs to no cluster yet has nothing to save.
-    if status.wait_for(|status| status.applied.index > 0).await.is_err() {
-        return;
+    while node.status().applied.index == 0 {
+        sleep(LISTED_PAUSE).await;
     }
     // A backup is recognised by the incarnations in it, which a restored cluster has yet to list.
     let listed = async {
@@ -118,22 +126,35 @@ pub async fn run(
     let _ = timeout(READ_TIMEOUT, listed).await;
     let mut checked = Checked::default();
     loop {
-        match make_if_due(&schedule, &node, &owner, &mut checked).await {
-            Ok(pause) => {
-                is_reported = false;
-                sleep(pause).await;
-            }
-            Err(error) => {
-                if !std::mem::replace(&mut is_reported, true) {
-                    (owner.report)(Notice::Failed {
-                        directory: &schedule.directory,
-                        error: &error,
-                    });
-                }
-                sleep(RETRY_PAUSE).await;
-            }
+        let mut requests = shared.begin_round();
+        let outcome = make_if_due(&schedule, &node, &owner, &mut checked, &mut requests).await;
+        let directory = &schedule.directory;
+        let attempt = format!("make a backup in {}", directory.display());
+        if let Some(error) = node.task_errors().record(OF_DIRECTORY.backups, &attempt, &outcome) {
+            (owner.report)(Notice::Failed { directory, error });
         }
+        let mut pause = outcome.unwrap_or_else(|error| {
+            requests.answer(&Err(error));
+            RETRY_PAUSE
+        });
+
+        let has_lost_encryption = has_encrypted(directory.clone()).await;
+        if has_lost_encryption {
+            pause = pause.min(RETRY_PAUSE);
+        }
+        shared.findings().has_lost_encryption = has_lost_encryption;
+        shared.findings().newest_unix_ms = checked.newest.map(|it| it.as_millis() as u64);
+        shared.findings().busy_since = None;
+        let _ = timeout(pause, shared.wake.notified()).await;
     }
+}
+
+/// Returns whether an earlier schedule has left encrypted backups in a directory.
+async fn has_encrypted(directory: PathBuf) -> bool {
+    let Ok(Ok(files)) = spawn_blocking(move || files_of_histories(&directory)).await else {
+        return false;
+    };
+    files.iter().filter_map(|it| BackupName::parse(it.to_str()?)).any(|it| it.is_encrypted)
 }
 
 /// Makes a backup if one is due, and returns the time until the next one.
@@ -142,6 +163,7 @@ async fn make_if_due(
     node: &Node,
     owner: &Owner,
     checked: &mut Checked,
+    requests: &mut Requests,
 ) -> Result<Duration, String> {
     let (directory, mut known) = (schedule.directory.clone(), std::mem::take(checked));
     let ours = (node.clone(), owner.clone());
@@ -151,25 +173,38 @@ async fn make_if_due(
     *checked = known;
     let existing = existing.map_err(|error| error.to_string())?;
     if let Some((_, made)) = existing.last() {
-        (owner.report)(Notice::Newest(
-            made.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default(),
-        ));
+        checked.newest = made.duration_since(SystemTime::UNIX_EPOCH).ok();
         // The clock was ahead if the last backup is from the future.
         let rest = made.elapsed().ok().and_then(|age| schedule.every.checked_sub(age));
-        if let Some(rest) = rest.filter(|rest| !rest.is_zero()) {
+        if let Some(rest) = rest.filter(|rest| !rest.is_zero())
+            && requests.is_empty()
+        {
             return Ok(rest);
         }
     }
     let backup = begin(node, &*owner.report).await?;
-    let time = clock::utc(clock::unix_ms()).format("%Y%m%dT%H%M%S").to_string();
-    let path = schedule.directory.join(format!("{}{time}Z{}", owner.prefix, EXTENSION));
-    let made = backup.save(&path).await.map_err(|error| error.to_string())?;
-    (owner.report)(Notice::Newest(Duration::from_millis(made.time_unix_ms)));
-    (owner.report)(Notice::Made { path: &path, last: made.last });
-    let surplus = (existing.len() + 1).saturating_sub(schedule.keep);
-    for (old, _) in existing.iter().take(surplus) {
-        fs::remove_file(old).map_err(|error| format!("{}: {error}", old.display()))?;
+    let name = || {
+        let time = clock::utc(clock::unix_ms()).format("%Y%m%dT%H%M%S");
+        schedule.directory.join(format!("{}{time}Z{EXTENSION}", owner.prefix))
+    };
+    // A request can come within the second of the last backup.
+    if existing.iter().any(|(path, _)| *path == name()) {
+        sleep(Duration::from_secs(1)).await;
     }
+    let path = name();
+    let made = backup.save(&path).await.map_err(|error| error.to_string())?;
+    checked.newest = Some(Duration::from_millis(made.time_unix_ms));
+    (owner.report)(Notice::Made { path: &path, last: made.last });
+
+    let surplus = (existing.len() + 1).saturating_sub(schedule.keep);
+    let deleted = existing.iter().take(surplus).try_for_each(|(old, _)| {
+        fs::remove_file(old).map_err(|error| format!("{}: {error}", old.display()))
+    });
+    let task = OF_DIRECTORY.retention;
+    if let Some(error) = node.task_errors().record(task, "delete an old backup", &deleted) {
+        (owner.report)(Notice::TaskFailed { task, error });
+    }
+    requests.answer(&Ok(path));
     Ok(schedule.every)
 }
 

@@ -39,9 +39,13 @@ pub(super) fn bucket_of(url: &Path) -> Result<&str> {
 }
 
 /// Other subdirectories may be unreadable.
-fn files_of_histories(directory: &Path) -> Result<Vec<PathBuf>> {
+pub(super) fn files_of_histories(directory: &Path) -> Result<Vec<PathBuf>> {
+    let entries = match directory.read_dir() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?,
+    };
     let mut files = Vec::new();
-    for entry in directory.read_dir()? {
+    for entry in entries {
         let entry = entry?;
         if entry.file_type()?.is_dir() && entry.file_name().to_str().is_some_and(is_mark) {
             files.extend(files_below(&entry.path())?);
@@ -66,12 +70,11 @@ impl Store {
     }
 
     /// Creates a directory, and keeps other nodes that share it out while the result lives. Blocks.
-    pub(crate) fn lock(&self) -> Result<Option<File>> {
+    pub(crate) fn lock(&self, name: &str) -> Result<Option<File>> {
         match self {
             Store::Local(directory) => {
                 RealDisk.create_dir(directory)?;
-                let lock =
-                    File::options().append(true).create(true).open(directory.join(".lock"))?;
+                let lock = File::options().append(true).create(true).open(directory.join(name))?;
                 // A file system without locks must still get its backups.
                 Ok(lock.lock().is_ok().then_some(lock))
             }
@@ -125,12 +128,13 @@ impl Store {
         deleted.with_context(|| format!("failed to delete {name}"))
     }
 
-    /// Opens what the location itself names, to be read on a blocking thread.
-    pub(crate) async fn get(&self) -> Result<Box<dyn Read + Send>> {
+    /// Opens a file, to be read on a blocking thread. An empty name stands for the location itself.
+    pub(crate) async fn get(&self, name: &str) -> Result<Box<dyn Read + Send>> {
         match self {
-            Store::Local(file) => encryption::open(file),
+            Store::Local(file) if name.is_empty() => encryption::open(file),
+            Store::Local(directory) => encryption::open(&directory.join(name)),
             #[cfg(feature = "s3")]
-            Store::Bucket(bucket) => bucket.get().await,
+            Store::Bucket(bucket) => bucket.get(name).await,
         }
     }
 }

@@ -11,6 +11,8 @@ use clap::Args;
 use raft_core::Position;
 use raft_core::offline::backup::BackupSummary;
 use serde_json::{Value, json};
+use telegraph_proto::admin::ScheduledBackupRequest;
+use telegraph_proto::admin::backup_schedule_service_client::BackupScheduleServiceClient;
 
 use crate::admin::query::refusal;
 use crate::backup::encryption::Recipients;
@@ -26,7 +28,13 @@ const PROGRESS_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug, Args)]
 pub struct BackupArgs<T: Target> {
     /// File to create, which must not exist, or - for standard output.
-    file: PathBuf,
+    #[arg(required_unless_present = "action:scheduled")]
+    file: Option<PathBuf>,
+    /// Have the running member make a scheduled backup now, in its --backup-dir and --backup-url
+    /// and with its own recipients. Waits until that is stored.
+    #[arg(id = "action:scheduled", long = "scheduled")]
+    #[arg(conflicts_with_all = ["file", "limit", "whole_log", "before", "snapshot", "with_log"])]
+    scheduled: bool,
     /// Encrypt the backup to these public keys from `age-keygen`, separated by commas.
     #[arg(long, value_name = "PUBLIC_KEYS")]
     backup_recipients: Vec<String>,
@@ -67,8 +75,19 @@ impl FromStr for BytesFlag {
 impl<T: Target> BackupArgs<T> {
     pub(super) async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
         let &Particulars { program, warn_of_backup, .. } = of;
-        let Self { file, backup_recipients, target, limit, whole_log, before, snapshot, with_log } =
-            self;
+        let Self {
+            file,
+            backup_recipients,
+            target,
+            limit,
+            whole_log,
+            before,
+            snapshot,
+            with_log,
+            ..
+        } = self;
+        let Some(file) = file else { return make_scheduled(of, &target).await };
+
         ensure!(
             !file.to_string_lossy().contains("://"),
             "only `serve --backup-url` uploads; name a file, or - for a pipe"
@@ -124,6 +143,17 @@ impl<T: Target> BackupArgs<T> {
         }
         Ok(ExitCode::SUCCESS)
     }
+}
+
+async fn make_scheduled(of: &Particulars, target: &impl Target) -> anyhow::Result<ExitCode> {
+    let make = async |to| {
+        BackupScheduleServiceClient::new(to).make_scheduled_backup(ScheduledBackupRequest {}).await
+    };
+    // The node limits each step of an upload, and their number depends on the data.
+    let made = target.node(of.program, Duration::from_hours(24))?.call(make).await?;
+    let text = format!("Wrote {}", made.files.join("\nWrote "));
+    result(target.wants_json(), &json!({ "files": made.files }), &text);
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Returns a function that shows the copied share of all bytes in a terminal.

@@ -1,24 +1,24 @@
 //! `backups`: the list from which an operator chooses what to restore.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::env::temp_dir;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::UNIX_EPOCH;
 
-use anyhow::{Context as _, Result, ensure};
-use rustix::fs::{Access, access};
+use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use telegraph_proto::diagnosis::with_causes;
 
 use crate::backup::catalogue::{Backup, Content, installations};
 use crate::backup::encryption::Identity;
+use crate::backup::history::History;
 use crate::backup::inventory::BackupName;
-use crate::backup::location::{backups_below, is_backup};
-use crate::backup::source::{NoRoom, PlainFile, is_encrypted_file};
-use crate::backup::store::{Store, is_url};
-use crate::cli::output::{result, warning};
-use crate::clock::utc;
+use crate::backup::location::is_backup;
+use crate::backup::shelf::{Shelf, is_location};
+use crate::backup::source::{NoRoom, PlainFile, is_damage, is_encrypted_file, room_for_copy};
+use crate::backup::store::is_url;
+use crate::cli::output::{line, result, warning};
+use crate::clock::{stamp, utc};
 use crate::commands::backup::describe;
 use crate::commands::particulars::Particulars;
 
@@ -35,16 +35,20 @@ pub(super) async fn list(
     identity: Option<Identity>,
     as_json: bool,
 ) -> Result<ExitCode> {
-    let files = find(path).await?;
+    let (files, histories) = find(path).await?;
     ensure!(
         !files.is_empty(),
         "no backup was found: {} has no file named *.backup; check the path",
         path.display()
     );
+
+    // A key that opens nothing must not pass, and to download all objects would take too long.
+    let newest = files.keys().max_by_key(|file| unopened(file, 0).time_unix_ms);
+    let is_fetched = |file: &PathBuf| file == path || (identity.is_some() && Some(file) == newest);
     let mut intact = Vec::new();
     let mut rows = Vec::new();
     for (file, bytes) in &files {
-        if (is_url(file) && file != path) || (identity.is_none() && is_encrypted_file(file)) {
+        if (is_url(file) && !is_fetched(file)) || (identity.is_none() && is_encrypted_file(file)) {
             rows.push(unopened(file, *bytes));
             continue;
         }
@@ -55,40 +59,93 @@ pub(super) async fn list(
             Err(error) => {
                 let file = file.to_string_lossy();
                 let why = with_causes(error.as_ref());
-                let json = json!({ "file": file, "error": why });
-                result(as_json, &json, &format!("UNUSABLE {file}: {why}"));
+                let json = json!({ "file": file, "error": why, "damaged": is_damage(&error) });
+                let mark = if is_damage(&error) { "UNUSABLE" } else { "NOT READ" };
+                result(as_json, &json, &format!("{mark} {file}: {why}"));
             }
         }
     }
+
     intact.sort_by_key(|it| it.summary.time_unix_ms);
     let numbers = installations(&intact);
     let count = numbers.iter().copied().max().unwrap_or_default();
     // The warnings come first, because scripts take the newest file from the last line.
     if !as_json {
         warn(&intact, count);
-        warn_of_histories(&rows);
+        warn_of_histories(&rows, &intact);
+        print_chains(&histories);
     }
-    rows.extend(intact.iter().zip(numbers).map(|(backup, number)| verified(backup, number, count)));
+    for (backup, number) in intact.iter().zip(numbers) {
+        let mut row = verified(backup, number, count);
+        if is_url(&backup.file) && backup.file != path {
+            let listed = unopened(&backup.file, files[&backup.file]).json;
+            for key in ["bytes", "encrypted", "history"] {
+                row.json[key] = listed[key].clone();
+            }
+        }
+        rows.push(row);
+    }
+    add_reach(&mut rows, &histories);
     rows.sort_by_key(|it| it.time_unix_ms);
     rows.iter().for_each(|row| result(as_json, &row.json, &row.text));
     Ok(if rows.len() == files.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Returns a writable directory, also in a container that has no `/tmp`.
-fn room_for_copy(original: &Path) -> PathBuf {
-    let candidates = [temp_dir(), original.with_file_name("."), "/dev/shm".into()];
-    candidates.into_iter().find(|it| access(it, Access::WRITE_OK).is_ok()).unwrap_or_else(temp_dir)
+/// Returns the backups at a path or URL with their sizes, and the histories with an archived log.
+async fn find(path: &Path) -> Result<(BTreeMap<PathBuf, u64>, Vec<History>)> {
+    if !is_location(path) {
+        let bytes = path.metadata().map_or(0, |it| it.len());
+        return Ok(([(path.into(), bytes)].into(), Vec::new()));
+    }
+    let mut shelf = Shelf::list(path).await?;
+    let mut histories = shelf.histories();
+    histories.retain(|it| !it.pieces.is_empty());
+    histories.sort_by_key(History::end_unix_ms);
+    shelf.files.retain(|file, _| is_backup(file));
+    Ok((shelf.files, histories))
 }
 
-/// Returns the backups at a path or URL, with their sizes.
-async fn find(path: &Path) -> Result<BTreeMap<PathBuf, u64>> {
-    if is_url(path) && !is_backup(path) {
-        let all = Store::open(path)?.list().await.with_context(|| path.display().to_string())?;
-        let named = all.into_iter().map(|(name, bytes)| (path.join(name), bytes));
-        return Ok(named.filter(|(url, _)| is_backup(url)).collect());
+fn print_chains(histories: &[History]) {
+    for history in histories {
+        let folder = history.path(&history.id);
+        let chains = history.chains();
+        for chain in &chains {
+            line(&format!(
+                "log      any moment from {} ({}) to {} ({})  {}",
+                stamp(chain.first_unix_ms),
+                chain.first,
+                stamp(chain.last_unix_ms),
+                chain.last,
+                folder.display()
+            ));
+        }
+        if let Some(chain) = chains.last().filter(|it| it.last < history.end()) {
+            warning(&format!(
+                "a piece of the log in {} is missing after {}. If the cluster runs, use `backup \
+                 --scheduled`.",
+                folder.display(),
+                chain.last
+            ));
+        }
     }
-    let files = if path.is_dir() { backups_below(path)? } else { vec![path.into()] };
-    Ok(files.iter().map(|it| (it.clone(), it.metadata().map_or(0, |it| it.len()))).collect())
+}
+
+/// Tells scripts how far the archived log continues each backup.
+fn add_reach(rows: &mut [Row], histories: &[History]) {
+    for history in histories {
+        let chains = history.chains();
+        for backup in &history.backups {
+            let file = history.path(backup);
+            let row = rows.iter_mut().find(|it| it.json["file"].as_str() == file.to_str());
+            if let Some((row, chain)) = row.zip(chains.iter().rfind(|it| it.first <= backup.last)) {
+                row.json["restorable_until"] = json!({
+                    "term": chain.last.term,
+                    "index": chain.last.index,
+                    "time_unix_ms": chain.last_unix_ms,
+                });
+            }
+        }
+    }
 }
 
 fn verified(backup: &Backup, number: usize, installations: usize) -> Row {
@@ -138,8 +195,11 @@ fn unopened(file: &Path, bytes: u64) -> Row {
     Row { time_unix_ms, json, text }
 }
 
-fn warn_of_histories(rows: &[Row]) {
-    let histories = BTreeSet::from_iter(rows.iter().filter_map(|it| it.json["history"].as_str()));
+fn warn_of_histories(rows: &[Row], intact: &[Backup]) {
+    let listed = rows.iter().filter_map(|it| it.json["history"].as_str().map(String::from));
+    let fetched = intact.iter().filter(|it| is_url(&it.file));
+    let fetched = fetched.filter_map(|it| Some(BackupName::parse(it.file.to_str()?)?.history));
+    let histories = BTreeSet::from_iter(listed.chain(fetched));
     if histories.len() > 1 {
         warning(&format!(
             "these backups are of {} histories. Each restore or recovery begins one, and so does \

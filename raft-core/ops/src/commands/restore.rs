@@ -12,9 +12,11 @@ use raft_core::offline::restore::{Restore, Restored, restore};
 
 use crate::admin::socket::{REMOVED, SOCKET};
 use crate::backup::catalogue::Backup;
+use crate::backup::moment::MomentFlags;
 use crate::backup::request::BACKED_UP;
 use crate::backup::restore::{HoldGuard, RivalGuard, give_to_owner, running_others, wanted};
-use crate::backup::source::{self, IdentityFlag, PlainFile};
+use crate::backup::rewind::Rewound;
+use crate::backup::source::{self, IdentityFlag};
 use crate::cli::confirmation::{Confirmation, IgnoredYes};
 use crate::cli::output::{line, warning};
 use crate::commands::particulars::{Destination, NewNode, Particulars};
@@ -26,6 +28,8 @@ pub struct RestoreArgs<D: Destination> {
     file: PathBuf,
     #[command(flatten)]
     identity: IdentityFlag,
+    #[command(flatten)]
+    moment: MomentFlags,
     #[command(flatten)]
     _yes: IgnoredYes,
     #[command(flatten)]
@@ -67,8 +71,7 @@ impl CompareArgs {
     /// Warns as `restore` does, and then asks. A backup that it cannot open is judged by its name.
     pub async fn run(&self, of: &Particulars) -> anyhow::Result<()> {
         let backup = Backup::read(&self.file, of.content).ok();
-        let doubt = backup.and_then(|it| it.doubt(self.backup_dir.as_deref(), of.content));
-        if warn_of_choice(&self.file, doubt).await {
+        if warn_of_choice(of, &self.file, backup.as_ref(), self.backup_dir.as_deref()).await {
             self.confirmation.ask("The service will have only what this backup holds.")?;
         }
         Ok(())
@@ -78,24 +81,26 @@ impl CompareArgs {
 impl<D: Destination> RestoreArgs<D> {
     pub(super) async fn run(&self, of: &Particulars) -> anyhow::Result<ExitCode> {
         let NewNode { config, attempt, backup_dir } = self.destination.read(of.program)?;
-        let shown = self.file.display();
-        ensure!(
-            !self.file.is_dir(),
-            "{shown} is a directory: `backups {shown}` lists its files; name one of them"
-        );
         let identity = self.identity.read(&self.file)?;
-        let plain = PlainFile::of(&self.file, identity, &config.data_dir).await?;
-        let backup = Backup::read(&plain.path, of.content)?.named(&self.file);
-        let doubt = backup.doubt(backup_dir.as_deref(), of.content);
-        warn_of_choice(&self.file, doubt).await;
+        let rewound =
+            Rewound::of(&self.file, self.moment.get(), identity, &config.data_dir).await?;
+        let Rewound { plain, base, reached } = &rewound;
+        let backup = Backup::read(&plain.path, of.content)?.named(base);
+        warn_of_choice(of, base, Some(&backup), backup_dir.as_deref()).await;
+
+        // These words give the same state again, also after the archived log has grown.
+        let mut shown = base.display().to_string();
+        shown.extend(reached.map(|it| format!(" --until {}", it.last)));
+
         let wanted = wanted(config.clone(), attempt);
         Box::pin(self.rivals.check(of.program, &config, &plain.path, &wanted)).await?;
         let restored = restore(&plain.path, &wanted)?;
-        record(of, &wanted.data_dir, "restore", shown.to_string());
+        record(of, &wanted.data_dir, "restore", shown.clone());
         give_to_owner(&wanted.data_dir, &[])?;
         let hold = self.hold.settle(of.program, &config)?;
         line(&format!("Restored {backup}."));
-        explain(of, &restored, &wanted, &self.file, hold.as_deref());
+        rewound.ending().iter().for_each(|it| line(it));
+        explain(of, &restored, &wanted, &shown, hold.as_deref());
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -133,7 +138,8 @@ impl<D: Destination> RecoverArgs<D> {
         give_to_owner(&wanted.data_dir, &recovered.left)?;
         let hold = self.hold.settle(of.program, &config)?;
         let kept = &recovered.kept;
-        explain(of, &recovered.restored, &wanted, &kept.join("recovery.backup"), hold.as_deref());
+        let file = kept.join("recovery.backup");
+        explain(of, &recovered.restored, &wanted, &file.to_string_lossy(), hold.as_deref());
         line(&format!(
             "The old files are in {}. Delete them once you are sure that no data is missing.",
             kept.display()
@@ -151,9 +157,15 @@ impl<D: Destination> RecoverArgs<D> {
 }
 
 /// Warns, and returns `true`, if the content or the name of a backup suggests a wrong choice.
-async fn warn_of_choice(file: &Path, doubt_of_content: Option<String>) -> bool {
-    let mut doubts = Vec::from_iter(doubt_of_content);
-    doubts.extend(source::doubt(file).await);
+async fn warn_of_choice(
+    of: &Particulars,
+    file: &Path,
+    backup: Option<&Backup>,
+    backup_dir: Option<&Path>,
+) -> bool {
+    let mut doubts = Vec::from_iter(backup.and_then(|it| it.doubt(backup_dir, of.content)));
+    let is_restored = backup.is_some_and(|it| it.summary.lineage_id != it.summary.cluster_id);
+    doubts.extend(source::doubt(file, is_restored).await);
     if doubts.is_empty() {
         return false;
     }
@@ -170,13 +182,13 @@ fn record(of: &Particulars, data_dir: &Path, act: &'static str, subject: String)
 }
 
 /// Says what was done, and what to do next. Other members of a list are restored from `file`.
-fn explain(of: &Particulars, done: &Restored, wanted: &Restore, file: &Path, hold: Option<&str>) {
+fn explain(of: &Particulars, done: &Restored, wanted: &Restore, file: &str, hold: Option<&str>) {
     let noun = of.program.noun;
     let last = done.backup.last;
     line(&format!("Created the new cluster {} with the state up to {last}.", done.cluster_id));
     line(&match wanted.members.len() {
         1 => format!("Start this {noun} first, and then the others with empty data directories."),
-        _ => format!("Restore the others from {}, with the same list.", file.display()),
+        _ => format!("Restore the others from {file}, with the same list."),
     });
     hold.into_iter().chain(of.after_restore).for_each(line);
 }

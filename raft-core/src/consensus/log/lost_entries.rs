@@ -13,7 +13,6 @@ use raft_core_types::position::Position;
 use crate::consensus::Engine;
 use crate::runtime::tasks::blocking;
 use crate::telemetry::event::Event;
-use crate::telemetry::throttle::Throttle;
 
 /// Pause before another attempt to record that the log is complete again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -23,7 +22,8 @@ impl Engine {
     /// `has_met_others` returns whether this node ever met another member. The membership cannot
     /// show this, because a truncated log may lack the members that joined.
     pub(crate) async fn see_entries_regained(&self, has_met_others: impl Fn() -> bool) {
-        let (mut lost, failures) = (self.lost.watch(), Throttle::default());
+        let errors = &self.observer.task_errors;
+        let mut lost = self.lost.watch();
         let mut flushed = self.log.flushed();
         loop {
             let Some(had) = *lost.borrow_and_update() else {
@@ -42,13 +42,15 @@ impl Engine {
             if let Some(has) = has.filter(|has| *has >= had || alone) {
                 let lost = self.lost.clone();
                 let noted = blocking(move || lost.regained()).await;
+                let attempt = "record that the log is complete again";
+                let is_news = errors.record("lost-entries", attempt, &noted).is_some();
                 match noted {
                     Ok(()) => {
                         self.raft.runtime_config().elect(true);
                         self.observer.events.emit(Event::EntriesRegained { has });
                         continue;
                     }
-                    Err(error) if failures.passes(()) => {
+                    Err(error) if is_news => {
                         tracing::warn!(
                             %error,
                             "failed to persist the recovery of lost entries; will retry, check the \

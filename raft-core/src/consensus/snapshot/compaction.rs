@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use crate::consensus::apply::Raft;
 use crate::consensus::apply::volume::Volume;
+use crate::runtime::task_errors::TaskErrors;
 use crate::runtime::tasks::blocking;
 use crate::storage::disk_space::LowDisk;
 use crate::storage::snapshot::directory::SnapshotDir;
@@ -51,6 +52,7 @@ impl Compaction {
         raft: &Raft,
         (log, volume): (&dyn LogStore, &Volume),
         low_disk: &LowDisk,
+        errors: &TaskErrors,
         mut summary: watch::Receiver<StatusSummary>,
     ) {
         let (mut purged, mut was_sending, mut cleaned) = (0, false, None);
@@ -59,7 +61,7 @@ impl Compaction {
             let sent = self.offers.sent(Instant::now());
             // A transfer may have begun and ended since the last check.
             if sent.is_none() && (was_sending || newest != cleaned) {
-                self.remove_old().await;
+                self.remove_old(errors).await;
                 cleaned = newest;
             }
             was_sending = sent.is_some();
@@ -121,9 +123,10 @@ impl Compaction {
         Some(low)
     }
 
-    async fn remove_old(&self) {
+    async fn remove_old(&self, errors: &TaskErrors) {
         let (offers, snapshots) = (self.offers.clone(), self.snapshots.clone());
-        if let Err(error) = blocking(move || snapshots.retain_served(&offers)).await {
+        let removed = blocking(move || snapshots.retain_served(&offers)).await;
+        if let Some(error) = errors.record("snapshot-removal", "remove an old snapshot", &removed) {
             // The removal is repeated after the next snapshot is built.
             tracing::warn!(
                 %error,

@@ -63,7 +63,14 @@ impl CertificateWatch {
                     self.take_up(tls, credentials);
                     next_word = Instant::now();
                 }
-                Some(Err(why)) => self.observer.events.emit(Event::CertificateRefused { why }),
+                Some(Err(why)) => {
+                    let said = format!("the TLS files cannot be used, so the old ones stay: {why}");
+                    self.observer.task_errors.fail("tls-reload", said);
+                    self.observer.events.emit(Event::CertificateRefused { why });
+                }
+            }
+            if found.last.is_none() {
+                self.observer.task_errors.clear("tls-reload");
             }
         }
     }

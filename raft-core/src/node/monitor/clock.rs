@@ -6,14 +6,14 @@ use tokio::time::sleep;
 
 use crate::consensus::Engine;
 use crate::identity::text_file::DataFiles;
-use crate::telemetry::throttle::Throttle;
 
 /// Time between two checks. A step in the last one before all nodes crash counts as their outage.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until the node stops.
 pub(super) async fn watch(engine: Engine, files: DataFiles) {
-    let (mut had_gap, failures) = (false, Throttle::default());
+    let errors = &engine.observer().task_errors;
+    let mut had_gap = false;
     loop {
         sleep(INTERVAL).await;
         let Some(time) = engine.log_time() else { continue };
@@ -27,9 +27,8 @@ pub(super) async fn watch(engine: Engine, files: DataFiles) {
             );
         }
         had_gap = has_gap;
-        if let Err(error) = engine.save_clock(&files, false).await
-            && failures.passes("clock")
-        {
+        let saved = engine.save_clock(&files, false).await;
+        if let Some(error) = errors.record("clock-file", "save the offset of the clock", &saved) {
             tracing::warn!(
                 %error,
                 "failed to persist the offset between the system clock and the cluster's clock; \

@@ -21,7 +21,6 @@ use crate::storage::disk_space::{WaterMarks, must_refuse};
 use crate::storage::reserve;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
-use crate::telemetry::throttle::Throttle;
 use crate::types::status::{Role, Status};
 
 /// Interval between checks of the free space. No disk is fast enough to write the gigabyte of the
@@ -73,8 +72,6 @@ pub(crate) struct DiskWatch {
     pub(crate) election_min: Duration,
     /// Tasks of the node. Its end waits for writes in progress.
     pub(crate) tasks: TaskSet,
-    /// Operations that fail, each named at most every five seconds.
-    pub(crate) failures: Throttle<&'static str>,
 }
 
 impl DiskWatch {
@@ -89,6 +86,7 @@ impl DiskWatch {
         loop {
             looks.tick().await;
             self.look().await;
+            self.report_delayed_snapshot();
             self.record_high_water_mark(&mut reached).await;
             low_looks =
                 if self.observer.low_disk.is_low() { low_looks.saturating_add(1) } else { 0 };
@@ -115,6 +113,15 @@ impl DiskWatch {
         }
     }
 
+    fn report_delayed_snapshot(&self) {
+        let errors = &self.observer.task_errors;
+        if self.engine.offers().is_delayed() {
+            errors.fail("snapshot", "the next one waits for disk space, so the log grows");
+        } else {
+            errors.clear("snapshot");
+        }
+    }
+
     /// Measures the free space, reports when the disk becomes low or recovers, and maintains the
     /// reserve.
     async fn look(&self) {
@@ -137,10 +144,13 @@ impl DiskWatch {
             };
             Ok::<_, io::Error>((space, kept))
         });
-        match looked.await {
+        let looked = looked.await;
+
+        let errors = &self.observer.task_errors;
+        let is_news = errors.record("disk-space", "read the free disk space", &looked).is_some();
+        match looked {
             Ok((space, kept)) => {
-                if let Err(error) = kept
-                    && self.failures.passes("reserve")
+                if let Some(error) = errors.record("disk-reserve", "create the reserve file", &kept)
                 {
                     tracing::warn!(
                         %error,
@@ -154,7 +164,7 @@ impl DiskWatch {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 self.tasks.fail(Arc::new(DirectoryGone(self.files.directory().to_owned())));
             }
-            Err(error) if self.failures.passes("room") => {
+            Err(error) if is_news => {
                 tracing::warn!(
                     %error,
                     "failed to read the free disk space; will retry, check the disk if this \
@@ -175,9 +185,12 @@ impl DiskWatch {
             return;
         }
         let (files, mark) = (self.files.clone(), reached.clone());
-        match blocking(move || mark.record(&files)).await {
+        let saved = blocking(move || mark.record(&files)).await;
+        let errors = &self.observer.task_errors;
+        let is_news = errors.record("high-water-mark", "save the log's mark", &saved).is_some();
+        match saved {
             Ok(()) => *last = reached,
-            Err(error) if self.failures.passes("reached") => {
+            Err(error) if is_news => {
                 tracing::warn!(
                     %error,
                     "failed to persist the log's high-water mark; will retry, check the disk if \

@@ -33,11 +33,20 @@ pub(super) async fn run(engine: Engine, files: DataFiles) {
             let reason = reason.clone();
             match blocking(move || fence::save(&files, reason)).await {
                 Ok(()) => is_saved = is_up,
-                Err(error) => tracing::warn!(
-                    %error,
-                    "failed to update the file `fenced`; will retry, check the disk if this repeats"
-                ),
+                Err(error) => {
+                    let said = format!("failed to update the file `fenced`: {error}");
+                    if observer.task_errors.fail("fence-file", said) {
+                        tracing::warn!(
+                            %error,
+                            "failed to update the file `fenced`; will retry, check the disk if \
+                             this repeats"
+                        );
+                    }
+                }
             }
+        }
+        if is_up == is_saved {
+            observer.task_errors.clear("fence-file");
         }
         observer.metrics.replica_fenced.set(is_up.into());
         let was_up = pin.is_some();

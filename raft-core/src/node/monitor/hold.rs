@@ -42,7 +42,9 @@ pub(super) async fn run(engine: Engine, client: MemberClient, files: DataFiles, 
             () = sleep(ASK_PAUSE), if must_ask => {}
         }
     }
-    if let Err(error) = blocking(move || hold::set(&files, false)).await {
+    let removed = blocking(move || hold::set(&files, false)).await;
+    let errors = &engine.observer().task_errors;
+    if let Some(error) = errors.record("hold-file", "remove the file restore-hold", &removed) {
         tracing::warn!(
             %error,
             "failed to remove the file restore-hold; the next start will retry, check the disk"

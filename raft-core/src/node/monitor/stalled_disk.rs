@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use crate::config::Config;
 use crate::consensus::Engine;
+use crate::runtime::task_errors::TaskErrors;
 use crate::types::status::{Role, StatusSummary};
 
 /// Checks per maximum election timeout.
@@ -21,6 +22,29 @@ const LOOKS_PER_TIMEOUT: u32 = 3;
 /// Maximum election timeouts without a durable append before leadership is transferred: as long as
 /// followers would wait for a leader that has died.
 const STALL_TIMEOUTS: u32 = 2;
+
+/// Time without a durable append after which the operator is told, in any role. A disk that is only
+/// busy takes less.
+const REPORT_AFTER: Duration = Duration::from_secs(5);
+
+/// Reports a disk that hangs. It does no I/O itself, and runs until the node stops.
+pub(super) fn report(log: Arc<dyn LogStore>, errors: TaskErrors) -> impl Future<Output = ()> {
+    // The metric thus has a series from the start.
+    errors.clear("disk");
+    let mut stall = Stall::default();
+    async move {
+        loop {
+            tokio::time::sleep(REPORT_AFTER / 2).await;
+            let stalled = stall.look_at(&*log).unwrap_or_default();
+            if stalled < REPORT_AFTER {
+                errors.clear("disk");
+            } else {
+                let seconds = stalled.as_secs();
+                errors.fail("disk", format!("it hangs: a write to the log has taken {seconds} s"));
+            }
+        }
+    }
+}
 
 /// Watches the log of one node while it leads.
 #[derive(Debug)]
@@ -48,10 +72,8 @@ impl StallWatch {
         let mut stall = Stall::default();
         while self.summary.wait_for(|summary| summary.role == Role::Leader).await.is_ok() {
             tokio::time::sleep(self.election_timeout_max / LOOKS_PER_TIMEOUT).await;
-            let durable = self.log.durable_last().map(|last| last.index);
-            let waits = self.log.state().last.map(|last| last.index) > durable;
-            let Some(since) = stall.look(Instant::now(), durable, waits) else { continue };
-            let quick = self.engine.successor_beyond(durable);
+            let Some(since) = stall.look_at(&*self.log) else { continue };
+            let quick = self.engine.successor_beyond(stall.durable);
             if let (true, Some(to)) = (since >= stall_max, quick) {
                 tracing::warn!(
                     to,
@@ -75,6 +97,12 @@ struct Stall {
 }
 
 impl Stall {
+    fn look_at(&mut self, log: &dyn LogStore) -> Option<Duration> {
+        let durable = log.durable_last().map(|last| last.index);
+        let waits = log.state().last.map(|last| last.index) > durable;
+        self.look(Instant::now(), durable, waits)
+    }
+
     /// Returns how long entries after `durable` have been waiting without progress.
     fn look(&mut self, now: Instant, durable: Option<u64>, waits: bool) -> Option<Duration> {
         if !waits || durable != self.durable {

@@ -7,7 +7,7 @@
 //! | offset | bytes | what |
 //! |---|---|---|
 //! | 0 | 8 | `RAFTBKUP` |
-//! | 8 | 4 | version of this format: 1 |
+//! | 8 | 4 | version of this format: 1, or 2 for a piece |
 //! | 12 | 4 | length of the head, `h` |
 //! | 16 | 4 | checksum of bytes 8 to 16 and of the head |
 //! | 20 | `h` | the head: an encoded `BackupHead` of `raft.proto` |
@@ -27,6 +27,9 @@
 //!
 //! The frame of an entry may end with an `EntryReply`. It has the whole reply, because a checksum
 //! could not tell a changed reply from a reordered map or an evolved type.
+//!
+//! A *piece* of the archived log has no snapshot, and its head names the entry that it follows. Its
+//! version keeps releases before 0.1.3 from taking it for a backup.
 
 mod frame;
 pub(crate) mod reader;

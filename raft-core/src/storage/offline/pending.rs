@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_log::LogStore;
+use raft_core_log::{LogStore, Record};
 use raft_core_types::position::Position;
+use telegraph_proto::raft::entry::Payload;
 use telegraph_proto::raft::{self as proto, BackupHead};
 
 use crate::error::ReadError;
@@ -21,13 +22,13 @@ use crate::storage::offline::backup_file::writer::BackupWriter;
 use crate::storage::offline::backup_steps::{copy_entries, log_has_changed, new_head, write_aside};
 use crate::storage::offline::contents::proposal_in;
 use crate::storage::offline::error::OfflineError;
-use crate::storage::offline::log::READ_BYTES;
+use crate::storage::offline::log::{READ_BYTES, entry_of};
 use crate::storage::replies::earlier::EarlierReplies;
 use crate::storage::snapshot::file::{BLOCK_BYTES, OpenSnapshot};
 use crate::storage::snapshot::offer::{LogPin, SnapshotOffers};
 
 /// A backup from [`Node::begin_backup`](crate::Node::begin_backup), whose content is fixed. While
-/// it exists, the node does not purge its log, unless its disk is low.
+/// one with entries exists, the node does not purge its log, unless its disk is low.
 #[must_use = "nothing is written until `save` or `write_to` is called"]
 pub struct PendingBackup {
     head: BackupHead,
@@ -42,7 +43,7 @@ pub struct PendingBackup {
     /// The node's vote at the beginning. One leader replaces an entry at most once, so the entries
     /// belong to one log if this and the last entry stay the same.
     vote: Option<Bytes>,
-    _pin: LogPin,
+    _pin: Option<LogPin>,
 }
 
 /// The parts of a running node that a backup needs.
@@ -53,6 +54,7 @@ pub(crate) struct BackupSource {
     pub(crate) offers: SnapshotOffers,
     pub(crate) members: Vec<proto::Member>,
     pub(crate) term: u64,
+    pub(crate) replies: Option<EarlierReplies>,
     /// Result of a linearizable read.
     pub(crate) confirmed: Result<Position, ReadError>,
 }
@@ -154,13 +156,33 @@ pub(crate) fn is_unused(log: &dyn LogStore) -> bool {
     false
 }
 
+/// Returns the size of the entries after `after` and up to `applied`. It is `None` if some were
+/// purged, or if this log has another entry in the place of `after`. Blocks.
+pub(crate) fn bytes_after(log: &dyn LogStore, after: Position, applied: Position) -> Option<u64> {
+    if after.index > applied.index {
+        return Some(0);
+    }
+    let term = match log.state().purged {
+        Some(purged) if purged.index == after.index => purged.term,
+        _ => record_at(log, after.index)?.term,
+    };
+    if term != after.term {
+        return None;
+    }
+    log.bytes_between(after.index + 1, applied.index + 1).ok()
+}
+
+fn record_at(log: &dyn LogStore, index: u64) -> Option<Record> {
+    log.read(index, index + 1, 0).ok()?.pop().filter(|record| record.index == index)
+}
+
 impl BackupSource {
     /// Fixes the content of the backup, which begins with `image` or the last snapshot. Blocks.
     pub(crate) fn open(self, image: Option<OpenSnapshot>) -> Result<PendingBackup, OfflineError> {
         // A purge that was decided before the pin ends at the snapshot that is opened after it.
         let pin = self.offers.pin_log();
         let snapshot = if image.is_some() { image } else { self.open_snapshot()? };
-        let replies = EarlierReplies::open(&self.files, &self.identity.incarnation);
+        let replies = self.replies;
         let base = snapshot.as_ref().map(|it| it.file.upto());
         let log_path = self.files.directory().join("log");
         let unreadable = |source| OfflineError::of_read(&log_path, 0, source);
@@ -195,8 +217,64 @@ impl BackupSource {
             why_no_image: None,
             replies,
             vote: state.vote,
-            _pin: pin,
+            // An image needs no log, and its upload may hang.
+            _pin: (from <= last.index).then_some(pin),
         })
+    }
+
+    /// Fixes the content of a piece, and finds the time of its last command. Blocks.
+    pub(crate) fn open_piece(
+        self,
+        after: Position,
+        applied: Position,
+        max_bytes: u64,
+    ) -> Result<(PendingBackup, Option<u64>), OfflineError> {
+        let log_path = self.files.directory().join("log");
+        let unreadable = |source| OfflineError::of_read(&log_path, 0, source);
+        let gone = || OfflineError::refused(&log_path, format!("lacks the entries after {after}"));
+        if after.index >= applied.index {
+            return Err(gone());
+        }
+
+        let mut entries = applied.index - after.index;
+        let mut bytes = bytes_after(&*self.log, after, applied).ok_or_else(gone)?;
+        let from = after.index + 1;
+        while bytes > max_bytes && entries > 1 {
+            entries -= entries.div_ceil(8);
+            bytes = self.log.bytes_between(from, from + entries).map_err(unreadable)?;
+        }
+
+        let entry_at = |index| entry_of(&record_at(&*self.log, index).ok_or_else(gone)?, &log_path);
+        let mut time_unix_ms = None;
+        for index in (from..from + entries).rev() {
+            if let Some(Payload::Command(command)) = entry_at(index)?.payload {
+                time_unix_ms = Some(command.time_unix_ms);
+                break;
+            }
+        }
+
+        let head = BackupHead {
+            follows: Some(proto::Position { term: after.term, index: after.index }),
+            entries,
+            last: entry_at(after.index + entries)?.position,
+            term: self.term.max(applied.term),
+            members: self.members,
+            ..new_head(&self.files, self.identity, self.replies.as_ref()).map_err(unreadable)?
+        };
+        let piece = PendingBackup {
+            head,
+            body: Box::new(io::empty()),
+            log: self.log,
+            log_path,
+            estimated_bytes: bytes,
+            unconfirmed: None,
+            why_no_image: None,
+            replies: self.replies,
+            vote: None,
+            // A store that hangs must not make the log grow. A purge only fails the piece.
+            _pin: None,
+        };
+        Ok((piece, time_unix_ms))
     }
 
     fn open_snapshot(&self) -> Result<Option<OpenSnapshot>, OfflineError> {

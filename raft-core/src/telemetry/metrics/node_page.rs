@@ -6,6 +6,7 @@ use raft_core_net::Counts;
 use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
 
+use crate::runtime::task_errors::TaskErrors;
 use crate::storage::disk_space::LowDisk;
 use crate::telemetry::metrics::build::build;
 use crate::telemetry::metrics::labels::PeerLabels;
@@ -21,6 +22,8 @@ pub(crate) struct PageInput<'a> {
     pub(crate) metrics: &'a Metrics,
     /// Disk space, and whether commands are rejected because of it.
     pub(crate) low_disk: &'a LowDisk,
+    /// Failures of background tasks.
+    pub(crate) task_errors: &'a TaskErrors,
     /// Statistics of the log.
     pub(crate) log: LogStats,
     /// Lead of the wall clock over log time, in milliseconds.
@@ -53,7 +56,17 @@ pub(crate) fn expose(input: &PageInput<'_>) -> String {
     expose_disk(&mut page, input);
     expose_lag(&mut page, input);
     expose_queues(&mut page, input);
+    expose_tasks(&mut page, input.task_errors);
     page.finish()
+}
+
+fn expose_tasks(page: &mut Page, errors: &TaskErrors) {
+    for (task, error) in errors.all() {
+        // The application may have chosen the name.
+        let task = task.replace(['"', '\\', '\n'], "-");
+        let help = "1 while the last attempt of a background task has failed.";
+        page.gauge("task_failing", &format!(r#"task="{task}""#), help, u8::from(error.is_some()));
+    }
 }
 
 fn expose_status(page: &mut Page, input: &PageInput<'_>) {

@@ -47,7 +47,10 @@ fn full() -> String {
     let mut log = LogStats::default();
     log.sync = Some(sync.read());
     let connections = Counts { taken: 3, total: 8, displaced: 2, refused: 1 };
+    let task_errors = crate::runtime::task_errors::TaskErrors::default();
+    task_errors.clear("disk");
     expose(&PageInput {
+        task_errors: &task_errors,
         status: &status,
         metrics: &metrics,
         low_disk: &LowDisk::default(),

@@ -8,6 +8,7 @@ use prost::Message as _;
 use raft_core::membership::Member;
 use raft_core::offline::backup::{Tail, backup, verify_backup};
 use raft_core::offline::contents::{BackupContents, BackupOrigin};
+use raft_core::offline::join::{Join, Moment};
 use raft_core::offline::log::verify_log;
 use raft_core::offline::restore::{Restore, restore};
 use sha2::{Digest as _, Sha256};
@@ -22,6 +23,7 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     let directory = tempfile::tempdir().expect("there is room for temporary files");
     let [from, data_dir, again] = ["from", "data", "again"].map(|it| directory.path().join(it));
     fs::write(&from, input.damaged(build(&input))).expect("there is room for temporary files");
+    join_as_piece(&from, &directory.path().join("joined"));
     let commands = count_commands(&from);
     let Ok(summary) = verify_backup(&from) else { return false };
     assert!(commands.expect("a verified backup can be inspected") <= summary.entries);
@@ -34,6 +36,20 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     let second = backup(&data_dir, &again, Tail::Committed).expect("a restored node has a backup");
     assert_eq!((second.last, second.entries), (summary.last, summary.entries));
     true
+}
+
+/// Whether a piece is taken or refused, the joined backup is valid and ends where it says.
+fn join_as_piece(piece: &Path, joined: &Path) {
+    let room = "there is room for temporary files";
+    let base = build(&Input::read(&seeds()[1]));
+    let spool = tempfile::tempfile().expect(room);
+    let begun = Join::begin(&mut &base[..], joined, Moment::Latest, spool);
+    let mut join = begun.ok().flatten().expect("the seed is a backup");
+    let _ = join.add(&mut fs::File::open(piece).expect(room), piece);
+
+    let last = join.reached().last;
+    join.finish(&mut fs::File::create(joined).expect(room)).expect(room);
+    assert_eq!(verify_backup(joined).expect("a joined backup is valid").last, last);
 }
 
 /// Reads a backup as `backups` and `log --proposed` do. The latter does not verify it first.
@@ -55,16 +71,18 @@ fn count_commands(file: &Path) -> Option<u64> {
 fn build(input: &Input) -> Vec<u8> {
     let (mut encoded, mut body) = (input.part(0).to_vec(), Vec::new());
     let entries = input.parts_from(3);
+    let mut version = 1;
     if let Ok(mut head) = BackupHead::decode(input.part(0)) {
         if let Some(meta) = &mut head.snapshot {
             body = fit(meta, &input.part(1), &input.part(2));
         }
         let last = entries.last().and_then(|it| Entry::decode(it.clone()).ok()?.position);
         head.last = head.last.or(last).or(head.snapshot.as_ref().and_then(|it| it.last_applied));
+        version += u32::from(head.follows.is_some());
         head.entries ^= entries.len() as u64;
         encoded = head.encode_to_vec();
     }
-    let numbers = [1, encoded.len() as u32].map(u32::to_le_bytes).concat();
+    let numbers = [version, encoded.len() as u32].map(u32::to_le_bytes).concat();
     let check = crc32c::crc32c_append(crc32c::crc32c(&numbers), &encoded).to_le_bytes();
     let mut file = [&b"RAFTBKUP"[..], &numbers, &check, &encoded].concat();
     body.chunks(64).for_each(|chunk| add_frame(&mut file, 1, chunk));

@@ -1,4 +1,4 @@
-//! The names in a bucket, or in a directory of encrypted backups.
+//! The names in a bucket, or in a directory of encrypted backups; also a bundle, or a moment.
 
 pub(crate) fn run(bytes: &[u8]) -> bool {
     str::from_utf8(bytes).is_ok_and(raft_core_ops::backup::fuzzing::listing)
@@ -10,6 +10,10 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         "0123456789abcdef/20270102T120000Z-T5-I99.backup",
         "0123456789abcdef/members/0123456789abcdef",
         "0011223344556677/20270103T120000Z-T1-I2.backup",
+        "0123456789abcdef/log/20270102T120010Z_T5-I90_T6-I120.piece.age",
+        "0123456789abcdef/log/T5-I99_0011223344556677.base",
+        "0123456789abcdef/lineage/00112233.restored",
     ];
-    vec![names[0].into(), names.join("\n").into()]
+    let bundle = format!("raft-backup-chain1\n2 {}\nab\n", names[0]);
+    vec![names[0].into(), names.join("\n").into(), bundle.into()]
 }

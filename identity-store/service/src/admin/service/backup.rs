@@ -1,12 +1,16 @@
 //! The gRPC services for backups. The caller writes the file, so only it knows the outcome.
 
 use raft_core_ops::backup::stream::{self, Chunks};
+use telegraph_proto::admin::backup_schedule_service_server::{
+    BackupScheduleService, BackupScheduleServiceServer,
+};
 use telegraph_proto::admin::backup_service_server::{BackupService, BackupServiceServer};
 use telegraph_proto::admin::backup_stream_service_server::{
     BackupStreamService, BackupStreamServiceServer,
 };
 use telegraph_proto::admin::{
-    BegunBackup, Done, EndBackupRequest, ReadBackupRequest, TakeSnapshotRequest,
+    BegunBackup, Done, EndBackupRequest, ReadBackupRequest, ScheduledBackupReply,
+    ScheduledBackupRequest, TakeSnapshotRequest,
 };
 use tonic::{Request, Response};
 
@@ -17,6 +21,14 @@ impl AdminHandle {
     /// Returns the service, for the owner of the manager's files.
     pub(crate) fn for_backups(&self) -> BackupServiceServer<impl BackupService> {
         BackupServiceServer::new(Administration { handle: self.clone(), caller: CallerKind::Owner })
+    }
+
+    /// Returns the service that makes a scheduled backup now, for the same caller.
+    pub(crate) fn for_backup_schedule(
+        &self,
+    ) -> BackupScheduleServiceServer<impl BackupScheduleService> {
+        let owner = Administration { handle: self.clone(), caller: CallerKind::Owner };
+        BackupScheduleServiceServer::new(owner)
     }
 
     /// Returns the service that sends backups, for the same caller.
@@ -42,6 +54,20 @@ impl BackupStreamService for Administration {
             Some(act.id.clone()),
         );
         act.begin(&parts.data_dir, sending).await.map(Response::new)
+    }
+}
+
+#[tonic::async_trait]
+impl BackupScheduleService for Administration {
+    async fn make_scheduled_backup(
+        &self,
+        request: Request<ScheduledBackupRequest>,
+    ) -> Answer<ScheduledBackupReply> {
+        let parts = self.admit_owner()?;
+        let api = &parts.edge.api;
+        parts
+            .audited(act(&request, "backup", "scheduled"), api.backups.back_up_now(&api.node))
+            .await
     }
 }
 

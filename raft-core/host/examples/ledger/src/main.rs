@@ -36,6 +36,11 @@ enum Command {
 
 async fn run() -> anyhow::Result<ExitCode> {
     let operator = Operator::new("ledger").invoked_as("ledger cluster").with_protocol::<Store>();
+    // `backups --try-restore` loads a backup into a temporary database.
+    let operator = operator.with_trial(async |node, scratch| {
+        let store = Store::open(&scratch.join("ledger.db"))?;
+        Ok(node.start_on_disk(store).await?)
+    });
     match operator.parse() {
         Command::Cluster(command) => return Ok(operator.run(command).await),
         Command::Import { db, backup } => {

@@ -5,6 +5,9 @@ use raft_core_log::PAYLOAD_MAX_BYTES;
 /// Version of the file format.
 pub(crate) const BACKUP_VERSION: u32 = 1;
 
+/// Version of a piece of the archived log.
+pub(crate) const PIECE_VERSION: u32 = 2;
+
 /// First bytes of every backup.
 pub(crate) const MAGIC: &[u8; 8] = b"RAFTBKUP";
 

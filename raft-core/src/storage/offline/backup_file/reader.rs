@@ -11,7 +11,7 @@ use telegraph_proto::raft::{BackupHead, Entry, Position, SnapshotMeta};
 
 use crate::storage::offline::backup_file::frame::{
     BACKUP_VERSION, FRAME_HEADER_BYTES, FRAME_MAX_BYTES, FRONT_BYTES, FrameKind, HEAD_MAX_BYTES,
-    MAGIC, checksum,
+    MAGIC, PIECE_VERSION, checksum,
 };
 use crate::storage::offline::error::OfflineError;
 
@@ -55,6 +55,16 @@ impl BackupReader {
 impl<R: Read> BackupReader<R> {
     /// Reads the head from a stream, which errors call `path`.
     pub(crate) fn new(from: R, path: &Path) -> Result<Self, OfflineError> {
+        let reader = BackupReader::of_any_kind(from, path)?;
+        if reader.head.follows.is_some() {
+            let why = "is a piece of the archived log; name a backup, and add --until or --latest";
+            return Err(OfflineError::refused(path, why));
+        }
+        Ok(reader)
+    }
+
+    /// Works like [`BackupReader::new`], and also reads a piece.
+    pub(crate) fn of_any_kind(from: R, path: &Path) -> Result<Self, OfflineError> {
         let mut reader = BackupReader {
             path: path.to_owned(),
             from: BufReader::with_capacity(BLOCK_BYTES, from),
@@ -69,8 +79,11 @@ impl<R: Read> BackupReader<R> {
         };
         let front = reader.take(FRONT_BYTES)?;
         let [magic, version, length, check] = split(&front);
-        if front.starts_with(b"age-encryption.org/") {
-            return Err(OfflineError::refused(path, "is encrypted; decrypt it with `age` first"));
+        if front.starts_with(b"age-encryption.org/") || front.starts_with(b"-----BEGIN AGE") {
+            return Err(OfflineError::refused(
+                path,
+                "is encrypted; decrypt it with `age --decrypt` first",
+            ));
         }
         if magic != MAGIC {
             return Err(reader.damaged(0, "it is not a backup file"));
@@ -86,11 +99,13 @@ impl<R: Read> BackupReader<R> {
         if crc32c::crc32c_append(crc32c::crc32c(covered), &head) != number(check) {
             return Err(reader.damaged(8, "its header fails its checksum"));
         }
-        if version != BACKUP_VERSION {
+        let head = BackupHead::decode(head.as_slice());
+        let is_piece = head.as_ref().is_ok_and(|it| it.follows.is_some());
+        let expected = if is_piece { PIECE_VERSION } else { BACKUP_VERSION };
+        if version != expected {
             let why = format!("backup format version {version} is not supported");
             return Err(OfflineError::Refused { path: path.to_owned(), why });
         }
-        let head = BackupHead::decode(head.as_slice());
         reader.head =
             head.map_err(|_| reader.damaged(FRONT_BYTES as u64, "its header cannot be decoded"))?;
         let BackupHead { backup_id, cluster_id, lineage_id, .. } = &reader.head;
@@ -101,7 +116,7 @@ impl<R: Read> BackupReader<R> {
         if reader.head.last.is_none_or(|last| last.index >= u64::MAX - 1) {
             return Err(reader.damaged(FRONT_BYTES as u64, "its last log position is invalid"));
         }
-        reader.last = reader.snapshot().and_then(|snapshot| snapshot.last_applied);
+        reader.last = reader.snapshot().and_then(|it| it.last_applied).or(reader.head.follows);
         Ok(reader)
     }
 

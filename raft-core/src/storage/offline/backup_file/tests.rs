@@ -9,6 +9,7 @@ use telegraph_proto::raft::{BackupHead, Blank, Entry, Position, SnapshotMeta};
 use crate::storage::offline::backup_file::reader::{BackupItem, BackupReader};
 use crate::storage::offline::backup_file::writer::BackupWriter;
 use crate::storage::offline::error::OfflineError;
+use crate::storage::offline::join::{Join, Moment};
 
 /// A small backup, part by part. Every version must be able to read it.
 const GOLDEN: [(&str, &str); 5] = [
@@ -177,4 +178,46 @@ fn a_later_format_is_told_from_damage() {
     bytes[16..20].copy_from_slice(&check.to_le_bytes());
     let result = read(&keep.path().join("b"), &bytes);
     assert!(matches!(result, Err(OfflineError::Refused { .. })), "{result:?}");
+}
+
+fn piece(after: u64, last: u64, edit: fn(&mut BackupHead)) -> Vec<u8> {
+    let mut head = BackupHead {
+        snapshot: None,
+        follows: entry(after).position,
+        last: entry(last).position,
+        entries: last - after,
+        ..head()
+    };
+    edit(&mut head);
+    written(&head, b"", &Vec::from_iter((after + 1..=last).map(entry)))
+}
+
+#[test]
+fn a_piece_is_no_backup_and_joins_only_its_own_history_without_a_gap() {
+    let name = Path::new("file");
+    let good = piece(6, 9, |_| {});
+    // Releases before 0.1.3 refuse every version but 1.
+    assert_eq!(good[8..12], 2_u32.to_le_bytes());
+    assert!(BackupReader::new(&good[..], name).is_err());
+
+    let spool = tempfile::tempfile().unwrap();
+    let mut join = Join::begin(&mut &whole()[..], name, Moment::Latest, spool).unwrap().unwrap();
+    let mut torn = piece(7, 30, |_| {});
+    torn.pop();
+    for (wrong, words) in [
+        (whole(), "not a piece"),
+        (piece(8, 9, |_| {}), "lacks the entry after T2-I7"),
+        (piece(7, 9, |it| it.cluster_id = vec![1; 16].into()), "another history"),
+        (piece(7, 9, |it| it.follows = Some(Position { term: 1, index: 7 })), "another history"),
+        (torn, "cut short"),
+    ] {
+        let error = join.add(&mut &wrong[..], name).unwrap_err().to_string();
+        assert!(error.contains(words) && join.reached().last.index == 7, "{error}");
+    }
+
+    join.add(&mut &good[..], name).unwrap();
+    let mut joined = Vec::new();
+    join.finish(&mut joined).unwrap();
+    let (head, _) = read(tempfile::NamedTempFile::new().unwrap().path(), &joined).unwrap();
+    assert_eq!((head.entries, head.last), (4, entry(9).position));
 }

@@ -7,7 +7,8 @@ use sha2::{Digest as _, Sha256};
 use telegraph_proto::raft::BackupHead;
 
 use crate::storage::offline::backup_file::frame::{
-    BACKUP_VERSION, CHUNK_BYTES, FRAME_MAX_BYTES, FrameKind, HEAD_MAX_BYTES, MAGIC, encode_header,
+    BACKUP_VERSION, CHUNK_BYTES, FRAME_MAX_BYTES, FrameKind, HEAD_MAX_BYTES, MAGIC, PIECE_VERSION,
+    encode_header,
 };
 
 /// A backup that is being written: first the body, then the entries.
@@ -20,6 +21,7 @@ pub(crate) struct BackupWriter<W> {
 impl<W: Write> BackupWriter<W> {
     /// Writes the head.
     pub(crate) fn begin(to: W, head: &BackupHead) -> io::Result<BackupWriter<W>> {
+        let version = if head.follows.is_some() { PIECE_VERSION } else { BACKUP_VERSION };
         let head = head.encode_to_vec();
         if head.len() > HEAD_MAX_BYTES {
             return Err(io::Error::new(
@@ -27,7 +29,7 @@ impl<W: Write> BackupWriter<W> {
                 "the backup's header is too long; report this as a bug",
             ));
         }
-        let mut numbers = BACKUP_VERSION.to_le_bytes().to_vec();
+        let mut numbers = version.to_le_bytes().to_vec();
         numbers.extend_from_slice(&(head.len() as u32).to_le_bytes());
         let check = crc32c::crc32c_append(crc32c::crc32c(&numbers), &head);
         let mut writer = BackupWriter { to, offset: 0, hash: Sha256::new() };

@@ -64,6 +64,12 @@ impl Programs {
         self.saves_clocks() && self.run("examples/seats", &["help", "upgrade"]).status.success()
     }
 
+    /// Returns `true` from 0.1.3 on.
+    pub(crate) fn archives_log(self) -> bool {
+        let help = || self.run("examples/seats", &["help", "serve"]).stdout;
+        self.hashes_requests() && String::from_utf8_lossy(&help()).contains("--backup-log-every")
+    }
+
     /// Returns `true` from 4261216 on, which also brought the relay, tables, packs and key limits.
     pub(crate) fn has_key_log(self) -> bool {
         self.run("telegraph-manager", &["help", "roster"]).status.success()

@@ -57,6 +57,9 @@ fn a_release_is_recorded() {
         pack(&records, "retries", retries::write(Old).path());
         pack(&records, "push", browser::subscribe(Old).path());
     }
+    if Old.archives_log() {
+        pack(&records, "archive", retries::write_archive(Old).path());
+    }
     record_messenger(&records);
     record_members(&records, Kind::Typed);
     record_members(&records, Kind::Kv);

@@ -1,5 +1,6 @@
 //! What a hosted service stores from 0.1.2 on: the hashes of requests, replies, the jump of its
-//! term, the floor of log time, and encrypted backups of a running node.
+//! term, the floor of log time, and encrypted backups of a running node. From 0.1.3 on, it can also
+//! archive its log.
 
 use std::fs;
 use std::path::Path;
@@ -23,6 +24,43 @@ fn a_host_keeps_requests_replies_and_encrypted_backups() {
         check_node(root);
         check_backup(root);
     });
+}
+
+#[test]
+fn an_archived_log_is_restored_to_each_of_its_commands() {
+    check_with_releases("archive", &write_archive(New), |root| {
+        fs::write(root.join("identity"), PRIVATE).unwrap();
+        let listed = ask(New, root, "backups ~/backups --json");
+        let first = listed.get(0).unwrap_or(&listed)["file"].as_str().unwrap();
+        let source = format!("--backup {} --identity ~/identity", first.replace(text(root), "~"));
+
+        let log = ask(New, root, &format!("log {source} --latest"));
+        assert_eq!(log[1]["reply"], json!({ "Seat": 1 }));
+        let bob = log[1]["position"].as_str().unwrap();
+        let state = ask(New, root, &format!("dump {source} --before {bob}"));
+        assert_eq!(state, json!({ "holders": ["alice"] }));
+    });
+}
+
+/// Leaves two purchases only in the encrypted pieces that 0.1.3 has introduced.
+pub(super) fn write_archive(programs: Programs) -> TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path();
+    add_token(root, programs);
+    fs::write(root.join("identity"), PRIVATE).unwrap();
+    let flags =
+        format!("--backup-dir=~/backups --backup-recipients={PUBLIC} --backup-log-every=1s");
+    let mut seats = Seats::start_with(root, programs, &words(root, &flags));
+    let run = |line| programs.run(PROGRAM, &words(root, line));
+    wait_until("the first backup is there", PATIENCE, || run("backups ~/backups").status.success());
+
+    seats.buy("alice");
+    seats.buy("bob");
+    wait_until("both purchases are archived", PATIENCE, || {
+        shown(&run("dump --backup ~/backups --latest --identity ~/identity")).contains("bob")
+    });
+    seats.process.kill();
+    directory
 }
 
 /// Leaves the purchase of alice in a snapshot, and that of bob in the log behind it.

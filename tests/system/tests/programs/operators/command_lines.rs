@@ -118,6 +118,7 @@ fn an_embedder_restores_with_the_line_and_variables_of_its_node() {
     says("cluster log", r#""reply":7"#);
     says("cluster backup a.backup --with-log", "a.backup");
     says("cluster log --backup a.backup --proposed", r#""command":7"#);
+    says("cluster backups a.backup --try-restore", "restores");
     drop(node);
     std::fs::remove_dir_all(directory.path().join("raft")).unwrap();
 

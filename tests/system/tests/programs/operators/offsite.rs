@@ -8,9 +8,11 @@ use telegraph_test_support::{Terminal, free_port, shown};
 
 use crate::operators::site::{Kind, Site, with_both};
 
-const PUBLIC: &str = "age130q55scsh3d7gcgaccu7hnr3pvyv8khm6tjc9h57deqhlwuacvfqjy6hx5";
-const PRIVATE: &str = "AGE-SECRET-KEY-18VC77GG9KHJK62960W828FKUWNA4T5W4NUC7GW9PRE0SYTXJP7WSMLWV3T";
-const OTHER: &str = "AGE-SECRET-KEY-1X7K6ZLXP7AUJ5P60VUA9HWZMKVXX2NZY0RFYJ3UJQW2FVUCU50VQ3UXPWN";
+pub(super) const PUBLIC: &str = "age130q55scsh3d7gcgaccu7hnr3pvyv8khm6tjc9h57deqhlwuacvfqjy6hx5";
+pub(super) const PRIVATE: &str =
+    "AGE-SECRET-KEY-18VC77GG9KHJK62960W828FKUWNA4T5W4NUC7GW9PRE0SYTXJP7WSMLWV3T";
+pub(super) const OTHER: &str =
+    "AGE-SECRET-KEY-1X7K6ZLXP7AUJ5P60VUA9HWZMKVXX2NZY0RFYJ3UJQW2FVUCU50VQ3UXPWN";
 
 fn piped_backup(site: &Site, flags: &str) -> Vec<u8> {
     let made = site.command(&format!("backup - {flags}")).output().unwrap();
@@ -98,7 +100,10 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
                 shown(&made)
             );
         }
-        site.ends("backups backups --identity other", 1, "encrypted to other keys");
+        let said = site.ends("backups backups --identity other", 1, "encrypted to other keys");
+        assert!(!said.contains("UNUSABLE"), "{said}");
+        fs::write(site.path("armored"), "-----BEGIN AGE ENCRYPTED FILE-----\n").unwrap();
+        site.ends("backups armored --identity key", 1, "age --decrypt");
         site.lose(0, node);
 
         let waiting = site.serve(0, &format!("{flags} --wait-for-restore true"));
@@ -153,6 +158,39 @@ fn an_empty_variable_does_not_turn_off_the_encryption_in_the_file_of_settings() 
     });
 }
 
+#[test]
+fn status_tells_of_failing_backups_and_of_the_end_of_their_encryption() {
+    with_both(|site| {
+        let flags = format!("{} --backup-dir b", site.alone(0, 1));
+        fs::write(site.path("b"), "a file is in the way").unwrap();
+        let node = site.serve(0, &flags);
+        site.comes_to("status", 0, "backup: failed to make a backup in b");
+        site.write("https", "alice");
+        let doctor = site.command(&format!("doctor {flags}")).output().unwrap();
+        assert!(shown(&doctor).contains("failed to make a backup"), "{}", shown(&doctor));
+        site.ends("backup --scheduled", 1, "no backup was made in b");
+
+        fs::remove_file(site.path("b")).unwrap();
+        site.ends("backup --scheduled", 0, "Wrote b/");
+        site.comes_to("status", 0, "the newest backup in b");
+        site.ends("status", 0, "backups are not encrypted");
+        site.ends("backups b --try-restore --max-age 1h", 0, "restores");
+        site.ends("backups b --try-restore --max-age 1ms", 1, "outside --max-age");
+        drop(node);
+
+        let node = site.serve(0, &format!("{flags} --backup-recipients {PUBLIC}"));
+        site.comes_to("backups b", 0, ".backup.age");
+        site.comes_to("status", 0, "backups are encrypted");
+        drop(node);
+
+        let mut misspelt = site.command(&format!("serve {flags}"));
+        misspelt.env(site.variable("BACKUP_RECIPIENTS_FILE"), "keys");
+        let node = site.start(0, misspelt);
+        site.comes_to("status", 0, "newer ones are NOT");
+        assert!(node.log().contains("_BACKUP_RECIPIENTS?"), "{}", node.log());
+    });
+}
+
 fn uploading(site: &Site, port: u16, flags: &str) -> Command {
     let mut serve =
         site.command(&format!("serve {} --backup-url s3://b/p {flags}", site.alone(0, 1)));
@@ -182,6 +220,8 @@ fn wrong_locations_and_keys_are_refused_at_the_start() {
             ("--backup-url https://store/b", "expected s3://BUCKET/PREFIX"),
             ("--backup-url s3://store:9000/b", "AWS_ENDPOINT_URL"),
             ("--backup-dir s3://b/p", "belongs in --backup-url"),
+            ("--backup-log-every 10s", "needs --backup-dir or --backup-url"),
+            ("--backup-dir b --backup-log-every 10ms", "between a second and a day"),
             ("--backup-recipients age1cut", "whole public keys"),
             (&format!("--backup-recipients {PRIVATE}"), "a private key"),
         ] {

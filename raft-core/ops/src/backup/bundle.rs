@@ -1,0 +1,114 @@
+//! A backup and its pieces in one temporary file, for a script that has the store on one machine
+//! and the private key on another.
+//!
+//! Each file follows a line with its size and name, and stays encrypted. An empty line ends them.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, Read as _, Write as _};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use raft_core::offline::join::Moment;
+use tempfile::NamedTempFile;
+use tokio::task::spawn_blocking;
+
+use crate::backup::encryption::Identity;
+use crate::backup::inventory::BackupName;
+use crate::backup::piece::PieceName;
+use crate::backup::rewind::{Rewound, check_no_gap};
+use crate::backup::shelf::{Route, is_location};
+use crate::backup::source::{self, BUNDLE_MAGIC, Input};
+use crate::cli::output::{line, warning};
+
+/// More than the longest size and name.
+const LINE_BYTES: u64 = 256;
+
+/// Creates a bundle with all that a moment needs, as far as the names show that.
+pub async fn pack(source: &Path, moment: Moment, file: &Path) -> Result<()> {
+    let Some(Route { shelf, history, bases }) = Route::find(source, moment).await? else {
+        return Input::open(source).await?.save(None, file.into()).await;
+    };
+    // The first backup may turn out to be just after a time, and only the key can show that.
+    let base = bases.iter().find(|it| moment.includes(it.last.index, it.time_unix_ms + 1000));
+    let base = base.or(bases.last()).context("there is no backup")?;
+    source::doubt(&history.path(base), false).await.iter().for_each(|it| warning(it));
+
+    let mut names = vec![base.to_string()];
+    let mut last = base.last;
+    for piece in history.pieces_after(base.last) {
+        names.push(piece.to_string());
+        last = piece.last;
+        if !moment.includes(last.index, piece.time_unix_ms) {
+            break;
+        }
+    }
+    // The reader of the bundle cannot see what lies beyond a gap.
+    if moment == Moment::Latest {
+        check_no_gap(last, history.end())?;
+    }
+
+    let mut bundle = NamedTempFile::new_in(file.with_file_name("."))?;
+    bundle.write_all(BUNDLE_MAGIC)?;
+    for name in names {
+        let path = history.path(&name);
+        let size = shelf.files.get(&path).copied().unwrap_or_default();
+        writeln!(bundle, "{size} {name}")?;
+
+        let mut input = shelf.open(path).await?;
+        let mut to = bundle.as_file().try_clone()?;
+        let copied = spawn_blocking(move || io::copy(&mut input.bytes, &mut to)).await??;
+        ensure!(copied == size, "{name} has changed meanwhile; try again");
+    }
+    writeln!(bundle)?;
+    bundle.persist_noclobber(file)?;
+    Ok(())
+}
+
+/// Saves a moment as a plain backup, and prints where it ends. `source` may be a bundle.
+pub async fn save(
+    source: &Path,
+    moment: Moment,
+    identity: Option<Identity>,
+    file: PathBuf,
+) -> Result<()> {
+    let scratch = tempfile::tempdir_in(file.with_file_name("."))?;
+    let mut from = source;
+    if !is_location(source) {
+        let mut input = Input::open(source).await?;
+        if input.is_bundle {
+            from = scratch.path();
+            let directory = from.to_owned();
+            spawn_blocking(move || unpack(&mut input.bytes, &directory)).await??;
+        }
+    }
+
+    let rewound = Rewound::of(from, Some(moment), identity, scratch.path()).await?;
+    source::doubt(&rewound.base, false).await.iter().for_each(|it| warning(it));
+    Input::open(&rewound.plain.path).await?.save(None, file).await?;
+    line(&rewound.ending().unwrap_or_default());
+    Ok(())
+}
+
+/// Blocks.
+pub(super) fn unpack(mut bundle: impl BufRead, directory: &Path) -> Result<()> {
+    let damaged = "the copy of the archived log is damaged or cut short; try again";
+    bundle.read_exact(&mut [0; BUNDLE_MAGIC.len()]).context(damaged)?;
+    loop {
+        let mut head = String::new();
+        bundle.by_ref().take(LINE_BYTES).read_line(&mut head).context(damaged)?;
+        if head == "\n" {
+            return Ok(());
+        }
+
+        let (size, name) = head.trim_end().split_once(' ').context(damaged)?;
+        let size: u64 = size.parse().context(damaged)?;
+        // A name that is written anew cannot lead out of the directory.
+        let backup = BackupName::parse(name).map(|it| it.to_string());
+        let name = backup.or(PieceName::parse(name).map(|it| it.to_string())).context(damaged)?;
+
+        let file = directory.join(name);
+        fs::create_dir_all(file.parent().unwrap_or(directory))?;
+        let copied = io::copy(&mut bundle.by_ref().take(size), &mut File::create_new(file)?)?;
+        ensure!(copied == size, damaged);
+    }
+}

@@ -1,0 +1,100 @@
+//! What the tasks of one location of backups share with each other, and with `status`.
+
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::{Notify, oneshot};
+use tokio::time::Instant;
+
+use crate::backup::inventory::BackupName;
+
+/// The names under which the tasks of a location report their errors.
+#[derive(Debug)]
+pub(super) struct Tasks {
+    pub(super) backups: &'static str,
+    pub(super) log: &'static str,
+    pub(super) retention: &'static str,
+}
+
+pub(super) const OF_DIRECTORY: Tasks =
+    Tasks { backups: "backup", log: "backup-log", retention: "backup-retention" };
+
+pub(super) const OF_BUCKET: Tasks =
+    Tasks { backups: "upload", log: "upload-log", retention: "upload-retention" };
+
+#[derive(Debug, Default)]
+pub(super) struct Findings {
+    /// Whether the store has a backup of any history; `None` until it has answered.
+    pub(super) has_backups: Option<Result<bool, String>>,
+    /// Time of the newest backup of this history.
+    pub(super) newest_unix_ms: Option<u64>,
+    /// Since when this node has been missing a current backup.
+    pub(super) due_since: Option<Instant>,
+    /// Since when the present round has been running.
+    pub(super) busy_since: Option<Instant>,
+    /// Whether plain backups follow encrypted ones.
+    pub(super) has_lost_encryption: bool,
+    /// Whether the keys lack the right to delete, which may be meant to protect the backups.
+    pub(super) may_not_delete: bool,
+    /// The last backup that this node has begun. Pieces can follow it while it is being stored.
+    pub(super) begun: Option<BackupName>,
+    /// The last backup that this node has stored.
+    pub(super) stored: Option<BackupName>,
+    /// Present while this node has to archive the log.
+    pub(super) archived: Option<Archived>,
+    /// Operators who wait for a backup.
+    pub(super) requests: Requests,
+}
+
+/// How much of the log can be restored from a location.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Archived {
+    pub(super) index: u64,
+    /// When this node had applied nothing beyond that index.
+    pub(super) was_current: Instant,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Requests(Vec<oneshot::Sender<Result<PathBuf, String>>>);
+
+impl Requests {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn answer(&mut self, outcome: &Result<PathBuf, String>) {
+        for request in self.0.drain(..) {
+            // This fails if the command has ended.
+            let _ = request.send(outcome.clone());
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Shared {
+    findings: Mutex<Findings>,
+    /// Ends the pause between two rounds of backups.
+    pub(super) wake: Notify,
+}
+
+impl Shared {
+    pub(super) fn findings(&self) -> MutexGuard<'_, Findings> {
+        self.findings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Begins a round, and returns the requests that it must answer. Later ones wait for the next
+    /// round, so that their backup has all writes before them.
+    pub(super) fn begin_round(&self) -> Requests {
+        let mut findings = self.findings();
+        findings.busy_since = Some(Instant::now());
+        std::mem::take(&mut findings.requests)
+    }
+
+    /// Asks for a backup now, and waits until it is stored.
+    pub(super) async fn request(&self) -> Result<PathBuf, String> {
+        let (request, answer) = oneshot::channel();
+        self.findings().requests.0.push(request);
+        self.wake.notify_one();
+        answer.await.unwrap_or_else(|_| Err("the schedule has stopped".into()))
+    }
+}

@@ -1,0 +1,101 @@
+//! The flags that choose a moment of the archived log.
+
+use chrono::DateTime;
+use clap::Args;
+use raft_core::offline::join::{Moment, Point};
+
+use crate::clock::stamp;
+
+/// Id of the group of these flags, and the beginning of their own ids.
+pub const MOMENT: &str = "moment:";
+
+#[derive(Clone, Copy, Debug, Args)]
+#[group(id = MOMENT, multiple = false)]
+pub struct MomentFlags {
+    /// Go on through the archived log, and stop before this position or time, such as T2-I434 or
+    /// 2027-01-02T14:05:00+01:00. A directory or s3:// prefix can then stand for the backup.
+    #[arg(id = "moment:before", long = "before", value_name = "MOMENT", value_parser = point)]
+    before: Option<Point>,
+    /// Like --before, but include this position or time.
+    #[arg(id = "moment:until", long = "until", value_name = "MOMENT", value_parser = point)]
+    until: Option<Point>,
+    /// Like --before, but go on to the end of the archived log.
+    #[arg(id = "moment:latest", long = "latest")]
+    latest: bool,
+}
+
+impl MomentFlags {
+    pub fn get(self) -> Option<Moment> {
+        if self.latest {
+            return Some(Moment::Latest);
+        }
+        self.before.map(Moment::Before).or(self.until.map(Moment::Until))
+    }
+}
+
+pub(super) fn point(text: &str) -> Result<Point, &'static str> {
+    let text = text.trim().trim_matches('"').to_uppercase();
+    if let Ok(position) = text.parse() {
+        return Ok(Point::Position(position));
+    }
+    // This is `time_unix_ms`, as `log` prints it. A shorter number could be seconds or an index.
+    if let (13, Ok(unix_ms)) = (text.len(), text.parse()) {
+        return Ok(Point::Time(unix_ms));
+    }
+
+    let text = text.replace("UTC", "Z").replace("GMT", "Z");
+    if let Some(unix_ms) = time(&text) {
+        return Ok(Point::Time(unix_ms));
+    }
+    if time(&format!("{}Z", text.trim_end_matches(char::is_alphabetic))).is_some() {
+        return Err("the time needs a zone: end it with Z for UTC, or an offset such as +01:00");
+    }
+    Err("expected a position such as T2-I434, or a time such as 2027-01-02T14:05:00+01:00")
+}
+
+fn time(text: &str) -> Option<u64> {
+    let text = text.replacen('T', " ", 1);
+    let forms = ["%F %T%.f %#z", "%F %R %#z", "%Y%m%d %H%M%S%#z"];
+    let time = forms.iter().find_map(|form| DateTime::parse_from_str(&text, form).ok())?;
+    time.timestamp_millis().try_into().ok()
+}
+
+/// Returns the flag for a moment, as an operator would type it.
+pub(super) fn flag(moment: Moment) -> String {
+    let value = |point| match point {
+        Point::Position(position) => position.to_string(),
+        Point::Time(unix_ms) => stamp(unix_ms),
+    };
+    match moment {
+        Moment::Before(point) => format!("--before {}", value(point)),
+        Moment::Until(point) => format!("--until {}", value(point)),
+        Moment::Latest => "--latest".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_is_read_as_people_write_it_but_never_without_its_zone() {
+        for text in [
+            "2027-01-02T13:05:00Z",
+            "2027-01-02t13:05:00.000z",
+            " 2027-01-02 14:05+01:00",
+            "2027-01-02 08:05:00 -0500",
+            "2027-01-02 14:05:00+01",
+            "2027-01-02 13:05 UTC",
+            "20270102T130500Z",
+            "1798895100000",
+        ] {
+            assert_eq!(point(text), Ok(Point::Time(1_798_895_100_000)), "{text}");
+        }
+        for text in ["2027-01-02T14:05:00", "2027-01-02 14:05", "2027-01-02 14:05 CET"] {
+            assert!(point(text).unwrap_err().contains("zone"), "{text}");
+        }
+        for text in ["", "14:05", "434", "1798895100", "2027-01-02", "2027-01-02 14:05 UTC+1"] {
+            assert!(point(text).is_err(), "{text}");
+        }
+    }
+}

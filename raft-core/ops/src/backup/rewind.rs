@@ -1,0 +1,198 @@
+//! Makes one ordinary backup of a moment, from a backup and the archived log after it.
+//!
+//! It never settles for less than was asked for. If the moment cannot be reached, the error names
+//! the last position that can.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use futures_util::stream::{self, StreamExt as _};
+use raft_core::Position;
+use raft_core::offline::join::{Join, Moment, Point, Reached};
+use tokio::task::spawn_blocking;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::backup::encryption::Identity;
+use crate::backup::moment::flag;
+use crate::backup::shelf::Route;
+use crate::backup::source::{Input, PlainFile, is_damage};
+use crate::clock::stamp;
+
+/// Number of pieces that are requested ahead. Most are small, so round trips take the time.
+const AHEAD: usize = 8;
+
+/// A plain backup of the moment that an operator has chosen.
+#[derive(Debug)]
+pub struct Rewound {
+    pub plain: PlainFile,
+    /// The backup with which it begins.
+    pub(crate) base: PathBuf,
+    /// Present if a moment was given.
+    pub(crate) reached: Option<Reached>,
+}
+
+impl Rewound {
+    /// Without a moment, this is only the named file. Copies lie on the file system of `near`.
+    pub async fn of(
+        source: &Path,
+        moment: Option<Moment>,
+        identity: Option<Identity>,
+        near: &Path,
+    ) -> Result<Rewound> {
+        if let Some(moment) = moment {
+            return Box::pin(Rewind { moment, identity, near }.run(source)).await;
+        }
+
+        let shown = source.display();
+        ensure!(
+            !source.is_dir(),
+            "{shown} is a directory: `backups {shown}` lists its files; name one of them, or add \
+             --latest, --before or --until"
+        );
+        let plain = PlainFile::of(source, identity, near).await?;
+        Ok(Rewound { plain, base: source.into(), reached: None })
+    }
+
+    /// Says exactly where the state ends, if a moment was given.
+    pub fn ending(&self) -> Option<String> {
+        let Reached { last, time_unix_ms, next } = self.reached?;
+        let mut text = format!("The state ends at {last}");
+        if time_unix_ms > 0 {
+            text += &format!(", and its last command is from {}", stamp(time_unix_ms));
+        }
+        text.extend(next.map(|next| format!(". {next} and all later entries are left out")));
+        Some(text + ".")
+    }
+}
+
+struct Rewind<'a> {
+    moment: Moment,
+    identity: Option<Identity>,
+    near: &'a Path,
+}
+
+impl Rewind<'_> {
+    async fn run(&self, source: &Path) -> Result<Rewound> {
+        let shown = source.display();
+        let too_late =
+            || format!("{shown} begins too late for {}; use an earlier backup", flag(self.moment));
+
+        let Some(mut route) = Route::find(source, self.moment).await? else {
+            let input = Input::open(source).await?;
+            ensure!(
+                self.moment != Moment::Latest,
+                "{shown} is not in the folder of its history, so it has no archived log. Name the \
+                 original, or leave out --latest"
+            );
+            let join = self.begin(input).await?.with_context(too_late)?;
+            return self.finish(join, source.into(), Position::default()).await;
+        };
+
+        let end = route.history.end();
+        for base in route.bases.clone() {
+            let base = route.history.path(base);
+            if let Some(join) = self.begin(route.shelf.open(base.clone()).await?).await? {
+                let join = self.add_pieces(join, &mut route).await?;
+                return self.finish(join, base, end).await;
+            }
+        }
+        bail!(too_late())
+    }
+
+    async fn begin(&self, input: Input) -> Result<Option<Join>> {
+        let (_, spool) = PlainFile::create(self.near)?;
+        let identity = self.identity.clone();
+        let moment = self.moment;
+        let reading = spawn_blocking(move || {
+            let name = input.name.clone();
+            Ok(Join::begin(&mut input.decrypted(identity.as_ref())?, &name, moment, spool)?)
+        });
+        reading.await?
+    }
+
+    /// Adds pieces up to the moment or the first gap.
+    async fn add_pieces(&self, mut join: Join, route: &mut Route) -> Result<Join> {
+        let Route { shelf, history, .. } = route;
+        while !join.is_complete() {
+            let pieces = Vec::from_iter(history.pieces_after(join.reached().last).cloned());
+            if pieces.is_empty() {
+                break;
+            }
+            let files = Vec::from_iter(pieces.iter().map(|it| history.path(it)));
+            let open = |file| AbortOnDropHandle::new(tokio::spawn(shelf.open(file)));
+            let mut inputs =
+                stream::iter(files).map(open).buffered(AHEAD).zip(stream::iter(pieces));
+
+            while !join.is_complete()
+                && let Some((input, piece)) = inputs.next().await
+            {
+                let identity = self.identity.clone();
+                let input = input?;
+                let adding = spawn_blocking(move || (add(&mut join, input, identity), join));
+                let added;
+                (added, join) = adding.await?;
+                let Err(error) = added else { continue };
+
+                // Another node may have stored the same entries.
+                let last = join.reached().last;
+                history.pieces.retain(|it| *it != piece);
+                if history.pieces_after(last).next().is_some() {
+                    break;
+                }
+                let fault = if is_damage(&error) { "is unusable" } else { "was not read" };
+                return Err(error.context(format!("a piece of the log {fault}. {}", advice(last))));
+            }
+        }
+        Ok(join)
+    }
+
+    /// `end` is the last position that the history is known to have.
+    async fn finish(&self, join: Join, base: PathBuf, end: Position) -> Result<Rewound> {
+        let reached = join.reached();
+        let Reached { last, time_unix_ms, next } = reached;
+        let is_at_time = self.moment == Moment::Until(Point::Time(time_unix_ms));
+        if !join.is_complete() && !is_at_time {
+            check_no_gap(last, end)?;
+            ensure!(
+                self.moment == Moment::Latest,
+                "the archived log does not reach {}: its last command is from {}. {}",
+                flag(self.moment),
+                stamp(time_unix_ms),
+                advice(last)
+            );
+        }
+
+        if let Some(Point::Position(wanted)) = self.moment.point() {
+            let found = next.filter(|it| it.index == wanted.index).unwrap_or(last);
+            ensure!(
+                found == wanted,
+                "this history has {found}, and no {wanted}; check the position"
+            );
+        }
+
+        let (plain, mut file) = PlainFile::create(self.near)?;
+        spawn_blocking(move || join.finish(&mut file)).await??;
+        Ok(Rewound { plain, base, reached: Some(reached) })
+    }
+}
+
+/// Blocks.
+fn add(join: &mut Join, input: Result<Input>, identity: Option<Identity>) -> Result<()> {
+    let input = input?;
+    let name = input.name.clone();
+    Ok(join.add(&mut input.decrypted(identity.as_ref())?, &name)?)
+}
+
+/// Fails if a chain ends at `last`, although its history goes on to `end`.
+pub(super) fn check_no_gap(last: Position, end: Position) -> Result<()> {
+    ensure!(
+        last.index >= end.index,
+        "a piece of the log is missing after {last}, although the history goes on to {end}. {}",
+        advice(last)
+    );
+    Ok(())
+}
+
+fn advice(last: Position) -> String {
+    format!("The last position that can be restored from this backup is {last} (--until {last})")
+}

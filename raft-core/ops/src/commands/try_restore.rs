@@ -1,0 +1,93 @@
+//! `backups --try-restore`: proves that a backup restores, without touching the cluster.
+
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::Args;
+use raft_core::offline::join::Moment;
+
+use crate::backup::catalogue::{Backup, Content};
+use crate::backup::encryption::Identity;
+use crate::backup::inventory::BackupName;
+use crate::backup::moment::{MOMENT, MomentFlags};
+use crate::backup::rewind::Rewound;
+use crate::backup::shelf::{Shelf, is_location};
+use crate::backup::source::room_for_copy;
+use crate::backup::trial::{self, Load};
+use crate::cli::output::result;
+use crate::clock::{stamp, unix_ms};
+use crate::commands::backup::describe;
+use crate::commands::particulars::Particulars;
+
+const TRY_RESTORE: &str = "action:try-restore";
+
+#[derive(Debug, Args)]
+#[command(mut_group(MOMENT, |it| it.requires(TRY_RESTORE)))]
+pub struct TrialFlags {
+    /// Instead of listing, restore the newest backup and its archived log in TMPDIR, and load the
+    /// result. Exits with 0 only if that works and gives data of this service.
+    #[arg(id = TRY_RESTORE, long = "try-restore")]
+    pub(super) try_restore: bool,
+    /// Let --try-restore fail if the backup is older than this, such as 26h.
+    #[arg(long, value_name = "BACKUP_AGE", requires = TRY_RESTORE, value_parser = age)]
+    max_age: Option<Duration>,
+    #[command(flatten)]
+    moment: MomentFlags,
+}
+
+fn age(text: &str) -> Result<Duration, &'static str> {
+    raft_core_input::duration(text).ok_or("expected a time such as 90min, 26h or 2d")
+}
+
+impl TrialFlags {
+    pub(super) async fn run(
+        &self,
+        of: &Particulars,
+        load: Load<'_>,
+        path: &Path,
+        identity: Option<Identity>,
+        as_json: bool,
+    ) -> Result<ExitCode> {
+        let mut source = path.to_owned();
+        let mut moment = self.moment.get();
+        if moment.is_none() && is_location(path) {
+            match Shelf::list(path).await?.newer_loose_backup() {
+                Some(file) => source.clone_from(file),
+                None => moment = Some(Moment::Latest),
+            }
+        }
+
+        let room = room_for_copy(&source);
+        let rewound = Rewound::of(&source, moment, identity, &room).await?;
+        let file = &rewound.plain.path;
+        let mut backup = Backup::read(file, of.content)?.named(&rewound.base);
+        if matches!(backup.content, Content::Foreign(_) | Content::Fenced(_)) {
+            bail!("{backup} is not fit for a restore");
+        }
+
+        let loaded = trial::run(of.program, file, &room, load).await;
+        if let Some(content) = loaded.with_context(|| format!("failed to load {backup}"))? {
+            backup.content = content;
+        }
+        ensure!(backup.content.is_data(), "{backup} restores, but has no data of this service");
+
+        // An idle service has no recent command, so the age is that of the full backup.
+        let name = rewound.base.to_str().and_then(BackupName::parse);
+        let made = name.map_or(backup.summary.time_unix_ms, |it| it.time_unix_ms);
+        ensure!(
+            self.max_age
+                .is_none_or(|limit| Duration::from_millis(unix_ms().abs_diff(made)) <= limit),
+            "{backup} restores, but was made at {}, which is outside --max-age; check `status`",
+            stamp(made)
+        );
+
+        let mut json = describe(&backup.file, &backup.summary);
+        json["content"] = backup.content.to_string().into();
+        let ending =
+            rewound.ending().unwrap_or(format!("The state ends at {}.", backup.summary.last));
+        result(as_json, &json, &format!("{backup} restores. {ending}"));
+        Ok(ExitCode::SUCCESS)
+    }
+}
