@@ -17,6 +17,7 @@
 //!   late and silent quorums; `failover.rs`: elections after the leader's process has ended.
 //! - `status.rs`: role, term, leader and progress, as seen by the rest of the crate.
 //! - `leader_contact.rs`: the last message from a leader.
+//! - `guards.rs`: the fence, the hold, and other reasons not to serve or vote.
 //!
 //! When a leader is lost, openraft elects another one, with the timeouts in
 //! `config.rs` (of the crate). `status.rs` decides when this node reports that there is no leader.
@@ -30,6 +31,7 @@ pub(crate) mod apply;
 mod failover;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
+pub(crate) mod guards;
 mod health;
 pub(crate) mod in_flight;
 mod leader_contact;
@@ -80,6 +82,7 @@ use crate::consensus::apply::progress::Progress;
 use crate::consensus::apply::recovery::not_started;
 use crate::consensus::apply::snapshot_build::SnapshotBuild;
 use crate::consensus::apply::{Applier, Raft, recovery};
+use crate::consensus::guards::Guards;
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log::Log;
 use crate::consensus::log_clock::{LogClock, StampSignals};
@@ -136,6 +139,8 @@ pub(crate) struct EngineParts {
     pub(crate) retirement: Retirement,
     /// Clocks of this node.
     pub(crate) clock: Arc<LogClock>,
+    /// What keeps this node from serving or voting.
+    pub(crate) guards: Arc<Guards>,
     /// Receiver of measurements, events and faults.
     pub(crate) observer: Observer,
 }
@@ -159,6 +164,7 @@ pub(crate) struct Engine {
     stamps: Arc<StampSignals>,
     serving: Arc<serving::Serving>,
     quiet_term: Arc<AtomicU64>,
+    guards: Arc<Guards>,
     observer: Observer,
     change_lock: ChangeLock,
     /// Entries that set the membership; see [`EngineView::membership_ids`].
@@ -238,7 +244,9 @@ impl Engine {
         // Equal to the leader lease, after which the other members may elect another leader.
         let heard = LeaderContact::new(config.election_timeout_max);
         let shared = (Arc::clone(&parts.clock), heard.clone());
-        let outbound = OutboundCalls::new(parts.members, sent, shared, config, observer.clone());
+        let guards = Arc::clone(&parts.guards);
+        let outbound =
+            OutboundCalls::new(parts.members, sent, shared, config, guards, observer.clone());
         let settings = Arc::new(settings::settings(config)?);
         let (clocks, quiet_term) = (Arc::clone(&outbound.clocks), Arc::clone(&outbound.quiet_term));
         let network = Network(Arc::new(outbound));
@@ -268,6 +276,7 @@ impl Engine {
             lost: parts.lost.clone(),
             heard: heard.clone(),
             progress: Arc::clone(&progress),
+            guards: Arc::clone(&parts.guards),
             observer: observer.clone(),
             clock: Arc::clone(&parts.clock),
         };
@@ -293,6 +302,7 @@ impl Engine {
             stamps: Arc::default(),
             serving: Arc::default(),
             quiet_term,
+            guards: parts.guards,
             observer,
             rebuilds: u64::from(recovered.rebuilt),
             images,
@@ -308,6 +318,11 @@ impl Engine {
     /// Returns the receiver of measurements, events and faults.
     pub(crate) fn observer(&self) -> &Observer {
         &self.observer
+    }
+
+    /// Returns what keeps this node from serving or voting.
+    pub(crate) fn guards(&self) -> &Guards {
+        &self.guards
     }
 
     /// Returns the number of times that the state machine had to be rebuilt at start.

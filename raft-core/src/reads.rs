@@ -145,7 +145,7 @@ impl Reads {
         level: ReadLevel,
         deadline: Instant,
     ) -> Result<Position, ReadError> {
-        if self.engine.observer().fence.is_up() {
+        if self.engine.guards().fence.is_up() {
             return Err(ReadError::Fenced);
         }
         match level {

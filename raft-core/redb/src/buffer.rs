@@ -87,13 +87,22 @@ impl Buffer {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Locks the state once it need not wait. Fails if the flushing thread has failed.
     fn wait_while(
         &self,
         waits: impl Fn(&State) -> bool,
     ) -> Result<MutexGuard<'_, State>, MachineError> {
         let state = self.changed.wait_while(self.state(), |it| it.failure.is_none() && waits(it));
         let state = state.unwrap_or_else(PoisonError::into_inner);
-        state.failure.clone().map_or(Ok(state), |why| Err(MachineError::new(why)))
+        if let Some(why) = &state.failure {
+            return Err(MachineError::new(why.clone()));
+        }
+        state.assert_invariants();
+        Ok(state)
+    }
+
+    fn lock_unless_failed(&self) -> Result<MutexGuard<'_, State>, MachineError> {
+        self.wait_while(|_| false)
     }
 
     pub(crate) fn stack(&self) -> Option<Stack> {
@@ -123,6 +132,7 @@ impl Buffer {
         };
         let limit = self.limit_bytes;
         let flush_bytes = state.stack.as_ref().map_or(0, |it| it.top.flush_bytes());
+
         let memory = used(state.bytes(), limit - limit / 4, limit / 4);
         let replay = used(state.replay_bytes, limit.saturating_mul(REPLAY_FACTOR), limit);
         let disk = used(flush_bytes, disk_limit, disk_limit / 2);
@@ -132,19 +142,21 @@ impl Buffer {
     /// Shows a batch to readers. Then it delays the next one, the longer the fuller the buffer is,
     /// so that commands take the pace of the flush instead of running into a stop.
     pub(crate) fn commit(&self, top: Arc<Layer>, replay_bytes: usize) -> Result<(), MachineError> {
+        // This may ask the disk, so it precedes the lock that readers need.
         let disk_limit = self.disk_limit(&top);
         let pressure = |it: &State| self.pressure(it, disk_limit);
         let mut state = self.wait_while(|it| it.is_flushing() && pressure(it) >= 1.0)?;
         let before = pressure(&state);
+
+        // The former layer is kept until the lock is released, so that nobody waits for its end.
         let _old = state.stack.as_mut().map(|stack| std::mem::replace(&mut stack.top, top));
         state.replay_bytes += replay_bytes;
         if !state.is_flushing() && pressure(&state) > 0.0 {
             state.freeze();
             self.changed.notify_all();
         }
-        let added = (pressure(&state) - before).max(0.0);
-        let full = pressure(&state).min(0.99);
-        let delay = RESERVE_TIME.mul_f64((added * full / (1.0 - full)).min(1.0));
+
+        let delay = delay_for(before, pressure(&state));
         let is_behind = |it: &mut State| it.is_flushing() && pressure(it) > 0.0;
         drop(self.changed.wait_timeout_while(state, delay, is_behind));
         Ok(())
@@ -152,7 +164,7 @@ impl Buffer {
 
     /// Begins to make all commits so far durable.
     pub(crate) fn flush(&self) -> Result<Flushed, MachineError> {
-        let flushed = self.wait_while(|_| false)?.freeze();
+        let flushed = self.lock_unless_failed()?.freeze();
         self.changed.notify_all();
         Ok(flushed)
     }
@@ -181,8 +193,12 @@ impl Buffer {
         let (head, is_strict) = read_head(&about)?;
         let base = Base::open(&self.database, &head)?;
         let stack = Stack { base, frozen: Vec::new(), top: Layer::new(head).into(), is_strict };
-        let _old = self.state().stack.replace(stack);
-        self.state().replay_bytes = 0;
+
+        let mut state = self.state();
+        debug_assert!(!state.is_flushing(), "the file was changed only after the last flush");
+        let old = state.stack.replace(stack);
+        state.replay_bytes = 0;
+        drop((state, old));
         Ok(())
     }
 
@@ -204,34 +220,34 @@ impl Buffer {
         });
         let outcome = catch_unwind(flushing).unwrap_or_else(|_| Err(MachineError::new("a panic")));
         let Err(error) = outcome else { return true };
+        self.fail(&error);
+        false
+    }
+
+    /// Reports the end of the flushing thread to all who wait for it, now or later.
+    fn fail(&self, error: &MachineError) {
         tracing::error!(
-            why = cause(&error),
+            why = cause(error),
             "failed to write the tables, so the next command stops this node. The log has all \
              data; check the disk and its free space, and restart the node"
         );
-        let why = format!("failed to write the tables: {}", cause(&error));
+
+        let why = format!("failed to write the tables: {}", cause(error));
         let mut state = self.state();
         for waiting in state.flushes.drain(..) {
             let _ = waiting.send(Err(MachineError::new(why.clone())));
         }
         state.failure = Some(why);
         self.changed.notify_all();
-        false
     }
 
     /// Waits for a frozen layer, and moves it to the file. Returns `false` if no more will come.
     fn flush_oldest(&self) -> Result<bool, MachineError> {
-        let stack = self.wait_while(|it| !it.is_flushing() && !it.is_closing)?.stack.clone();
-        let oldest = stack.and_then(|it| Some((Layer::clone(it.frozen.first()?), it.is_strict)));
-        let Some((mut rest, is_strict)) = oldest else { return Ok(false) };
+        let Some((mut rest, is_strict)) = self.next_frozen()? else { return Ok(false) };
+
         let mut steps = 0_u32;
         while rest.bytes() > 0 {
-            let mut open = self.database.begin_write().map_err(failed)?;
-            open.set_durability(Durability::None).map_err(failed)?;
-            remove_about(&open, if is_strict { STRICT_HEAD } else { HEAD })?;
-            rest.move_to(&open, (self.limit_bytes / 8).clamp(1, STEP_BYTES))?;
-            open.commit().map_err(failed)?;
-            self.publish(Base::open(&self.database, &rest.head)?, Some(rest.clone()));
+            self.flush_step(&mut rest, is_strict)?;
             steps += 1;
             if steps.is_multiple_of(STEPS_PER_SYNC) {
                 // redb does not learn of this failure, and closes the file without a head.
@@ -240,33 +256,82 @@ impl Buffer {
                 })?;
             }
         }
-        conclude(self.database.begin_write().map_err(failed)?, &rest.head, is_strict, &[])?;
+
+        self.finish_flush(&rest, is_strict)?;
+        Ok(true)
+    }
+
+    /// Waits for a frozen layer. Returns a copy of the oldest, and whether the tables are strict.
+    fn next_frozen(&self) -> Result<Option<(Layer, bool)>, MachineError> {
+        let stack = self.wait_while(|it| !it.is_flushing() && !it.is_closing)?.stack.clone();
+        let Some(stack) = stack else { return Ok(None) };
+        Ok(stack.frozen.first().map(|oldest| (Layer::clone(oldest), stack.is_strict)))
+    }
+
+    /// Moves the first rows of `rest` to the file, in a commit that is not durable.
+    fn flush_step(&self, rest: &mut Layer, is_strict: bool) -> Result<(), MachineError> {
+        let mut open = self.database.begin_write().map_err(failed)?;
+        open.set_durability(Durability::None).map_err(failed)?;
+
+        // The head goes in the same commit, because the rows no longer belong to any one position.
+        remove_about(&open, if is_strict { STRICT_HEAD } else { HEAD })?;
+        rest.move_to(&open, (self.limit_bytes / 8).clamp(1, STEP_BYTES))?;
+        open.commit().map_err(failed)?;
+
+        self.publish(Base::open(&self.database, &rest.head)?, Some(rest.clone()));
+        Ok(())
+    }
+
+    /// Makes the steps durable together with the layer's head, and removes the layer.
+    fn finish_flush(&self, emptied: &Layer, is_strict: bool) -> Result<(), MachineError> {
+        debug_assert_eq!(emptied.bytes(), 0, "the head is written only after all rows");
+        conclude(self.database.begin_write().map_err(failed)?, &emptied.head, is_strict, &[])?;
+
+        // Both are opened while the layer is still there, because `bypass` may write after that.
         let commit = self.database.begin_read().map_err(failed);
-        let base = Base::open(&self.database, &rest.head)?;
+        let base = Base::open(&self.database, &emptied.head)?;
         if let Some(waiting) = self.state().flushes.pop_front() {
             // Only a snapshot listens.
             let _ = waiting.send(commit);
         }
+
         self.publish(base, None);
-        Ok(true)
+        Ok(())
     }
 
     /// Replaces the file's commit and the oldest layer together, which changes no table.
     fn publish(&self, base: Arc<Base>, rest: Option<Layer>) {
         let mut state = self.state();
+        debug_assert!(state.is_flushing(), "only the flushing thread removes a frozen layer");
         let old = state.stack.clone();
         if let Some(stack) = &mut state.stack {
             stack.base = base;
             stack.frozen.splice(..1, rest.map(Arc::new));
         }
         state.dequeue();
+
         // Nobody is to wait while the moved rows are freed.
         drop((state, old));
         self.changed.notify_all();
     }
 }
 
+/// Returns the pause after a batch that has changed the pressure from `before` to `after`.
+fn delay_for(before: f64, after: f64) -> Duration {
+    let added = (after - before).max(0.0);
+    let full = after.min(0.99);
+    RESERVE_TIME.mul_f64((added * full / (1.0 - full)).min(1.0))
+}
+
 impl State {
+    fn assert_invariants(&self) {
+        debug_assert!(self.queued_bytes <= self.replay_bytes);
+
+        // The oldest layer's sender leaves a moment before the layer does.
+        let frozen = self.stack.as_ref().map_or(0, |it| it.frozen.len());
+        debug_assert!(frozen == self.flushes.len() || frozen == self.flushes.len() + 1);
+    }
+
     fn bytes(&self) -> usize {
         self.stack.as_ref().map_or(0, Stack::bytes)
     }

@@ -19,6 +19,7 @@ pub(crate) mod sessions;
 mod skipped;
 pub(crate) mod snapshot_build;
 pub(crate) mod term_gaps;
+mod transaction;
 
 #[cfg(test)]
 mod tests;
@@ -35,7 +36,7 @@ use tokio::time::Instant;
 
 use crate::consensus::apply::batch::{BatchError, DecidedBatch, NewerVersion};
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
-use crate::consensus::apply::history::{add_commands, add_replies, add_states};
+use crate::consensus::apply::history::{Sums, add_commands, add_replies, add_states};
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::progress::Progress;
 use crate::consensus::apply::replay_check::ReplayCheck;
@@ -45,6 +46,7 @@ use crate::consensus::apply::snapshot_build::{
     SnapshotBuild, blocking, failed, invalid, openraft_snapshot,
 };
 use crate::consensus::apply::term_gaps::TermGaps;
+use crate::consensus::apply::transaction::{Committed, Transaction};
 use crate::consensus::log::{Log, damaged};
 use crate::consensus::types::{
     LogId, Payload, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, position,
@@ -191,72 +193,100 @@ impl Applier {
     }
 
     async fn apply_batch(&mut self, batch: Batch) -> io::Result<()> {
-        let Batch { mut decided, responders, bytes, membership } = batch;
-        let (Some(last), false) = (self.engine_state.records.applied, responders.is_empty()) else {
+        let Batch { decided, responders, bytes, membership } = batch;
+        if responders.is_empty() {
             return Ok(());
-        };
+        }
+        let Some(last) = self.engine_state.records.applied else { return Ok(()) };
+        debug_assert!(responders.len() <= BATCH_ENTRIES, "a batch is cut at its limit");
+        debug_assert!(decided.entries.len() <= responders.len(), "each command is an entry");
+
+        // The others may form the quorum, but the state must never be ahead of this node's own log.
         if let Some(log) = &self.log {
             log.wait_durable(last.index).await?;
         }
-        let history = &self.progress.history;
-        let before = history.last();
-        let mut sums = add_commands(before, &decided.entries);
-        self.engine_state.records.history =
-            history.commands(sums.last().copied().unwrap_or(before));
-        let engine_records = decided.changed_records(&self.engine_state.records, membership);
-        let changes = self.engine_state.sessions.take_changes(std::mem::take(&mut decided.pending));
-        let purged = self.log.as_ref().and_then(|log| log.store().state().purged);
-        let skipped = std::mem::take(&mut decided.skipped);
-        let step = self.progress.skipped().step(skipped, purged.map(|purged| purged.index));
-        self.observer.metrics.apply_entries.value(responders.len() as u64);
-        let (given, progress) = (Instant::now(), Arc::clone(&self.progress));
-        let is_typed = self.machine.typed.is_some();
-        let applied = self.machine.run_apply(responders.len(), move |machine| {
-            let step = |all: &[Bytes]| step.with(decided.refused(if is_typed { all } else { &[] }));
-            let is_volatile = machine.is_volatile();
-            let replies = machine.apply(&decided.entries, &|replies| {
-                if !is_volatile {
-                    store_replies(&progress, &decided, replies, is_volatile);
-                }
-                let mut records = engine_records.clone();
-                changes.append_records(replies, &mut records);
-                step(replies).append_records(&mut records);
-                records
-            });
-            *progress.in_machine() = replies.is_ok().then(|| position(last));
-            let replies = replies?;
-            if is_volatile {
-                store_replies(&progress, &decided, &replies, is_volatile);
-            }
-            let step = step(&replies);
-            if replies.len() != decided.entries.len() {
-                return Err(MachineError::new(
-                    "`apply` must return exactly one reply for each entry",
-                ));
-            }
-            Ok((decided, changes, step, replies, machine.state_checksums()))
-        });
-        let (mut decided, changes, step, replies, states) =
-            applied.await?.map_err(|error| failed(&self.fatal_error, error))?;
-        self.observer.metrics.apply.time(given.elapsed());
+
+        // The checksum of the commands is one of the records that the transaction stores.
+        let mut sums = self.sum_commands(&decided.entries);
+        let transaction = self.transaction(decided, membership, last);
+        let Committed { mut decided, sessions, skipped, replies, states } =
+            self.commit(transaction, responders.len()).await?;
+
+        // A changed reply must stop the node before anybody sees it.
         self.check_replay(&decided.entries, &replies).await?;
+
+        // A repetition may ask for a reply of this same batch.
+        self.keep_replies(&decided.entries, &replies);
+        answer_repeats(&self.progress, &mut decided, &responders).await;
+
         add_replies(&mut sums, &replies, self.machine.typed.as_deref());
         add_states(&mut sums, &states);
-        if is_typed {
-            let positions = decided.entries.iter().map(|entry| entry.position);
-            self.progress.replies.keep(positions.zip(replies.iter().cloned()));
-        }
-        answer_repeats(&self.progress, &mut decided, &responders).await;
         self.progress.add_sums(sums, last.index, &self.observer);
-        self.engine_state.sessions.keep(&changes, &replies);
-        self.progress.skipped().keep(step);
+        self.engine_state.sessions.keep(&sessions, &replies);
+        self.progress.skipped().keep(skipped);
+
+        // The new position wakes readers and subscribers, who rely on all of the above. Callers
+        // come after it, so that their next read on this node includes their write.
         self.progress.show(&mut self.engine_state, &self.observer);
         self.progress.volume.add(bytes as u64, last.index);
+        debug_assert_eq!(*self.progress.applied.borrow(), *self.progress.in_machine());
         respond(responders, decided, replies);
+
+        // This comes last, so that no caller of the batch waits for it.
         if let Some(store) = &self.progress.store {
             store.write_if_full().await;
         }
         Ok(())
+    }
+
+    /// Returns the checksums after each command, and notes the last in the engine's records.
+    fn sum_commands(&mut self, entries: &[Entry]) -> Vec<Sums> {
+        let history = &self.progress.history;
+        let before = history.last();
+        let sums = add_commands(before, entries);
+        let after = sums.last().copied().unwrap_or(before);
+        self.engine_state.records.history = history.commands(after);
+        sums
+    }
+
+    /// Collects what a batch changes. `membership` is the entry that set the members before it.
+    fn transaction(
+        &mut self,
+        mut decided: DecidedBatch,
+        membership: Option<LogId>,
+        last: LogId,
+    ) -> Transaction {
+        let pending = std::mem::take(&mut decided.pending);
+        let skipped = std::mem::take(&mut decided.skipped);
+        let purged = self.log.as_ref().and_then(|log| log.store().state().purged);
+
+        Transaction {
+            engine_records: decided.changed_records(&self.engine_state.records, membership),
+            sessions: self.engine_state.sessions.take_changes(pending),
+            skipped: self.progress.skipped().step(skipped, purged.map(|purged| purged.index)),
+            decided,
+            last: position(last),
+            is_typed: self.machine.typed.is_some(),
+            progress: Arc::clone(&self.progress),
+        }
+    }
+
+    /// Runs a transaction of that many entries in the state machine. A failure stops the node.
+    async fn commit(&mut self, transaction: Transaction, entries: usize) -> io::Result<Committed> {
+        self.observer.metrics.apply_entries.value(entries as u64);
+        let given = Instant::now();
+        let committed = self.machine.run_apply(entries, |machine| transaction.run(machine)).await?;
+        let committed = committed.map_err(|error| failed(&self.fatal_error, error))?;
+        self.observer.metrics.apply.time(given.elapsed());
+        Ok(committed)
+    }
+
+    /// Keeps the replies of a typed machine in memory, for subscribers and repetitions.
+    fn keep_replies(&self, entries: &[Entry], replies: &[Bytes]) {
+        if self.machine.typed.is_some() {
+            let positions = entries.iter().map(|entry| entry.position);
+            self.progress.replies.keep(positions.zip(replies.iter().cloned()));
+        }
     }
 }
 
@@ -286,6 +316,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
             let decided = batch.decided.add(entry, &mut self.engine_state, self.readable);
             decided.map_err(|why| self.undecided(why))?;
             batch.responders.push(responder);
+
             if batch.responders.len() >= BATCH_ENTRIES || batch.bytes >= BATCH_BYTES {
                 self.apply_batch(batch).await?;
                 batch = self.next_batch();
@@ -318,18 +349,23 @@ impl RaftStateMachine<TypeConfig> for Applier {
             .map_err(|error| self.undecided(error.into()))?;
         // Snapshots of older programs do not contain the version.
         engine_records.version = engine_records.version.max(self.engine_state.records.version);
+
+        // The file is durable before the state changes, so that a start can finish the work.
         let snapshots = self.snapshots.clone();
         let file = blocking(move || snapshots.publish(snapshot)).await?;
         *self.progress.in_machine() = None;
         let restored = restore(&self.machine, &file, engine_records).await?;
         self.engine_state = restored.map_err(|error| failed(&self.fatal_error, error))?;
         self.needs_reset = false;
+
         self.observer.snapshot_installed(file.upto(), file.meta.length, began.elapsed());
         self.offers.replace(file);
         self.progress
             .follow(std::mem::take(&mut self.engine_state.skipped), &self.engine_state.records);
         self.progress.show(&mut self.engine_state, &self.observer);
         self.read_state_checksum().await;
+
+        // Older snapshots can go only now that the new one is offered in their place.
         let (snapshots, offers) = (self.snapshots.clone(), self.offers.clone());
         blocking(move || snapshots.retain_served(&offers)).await
     }
@@ -411,19 +447,4 @@ pub(crate) fn records_of(file: &SnapshotFile) -> Result<EngineRecords, Malformed
         history: file.meta.history_sum,
         term_gaps: TermGaps::read(file.meta.term_gaps.clone()),
     })
-}
-
-/// Adds a batch to the reply store. That precedes the commit of tables. For a state in memory it
-/// comes last, so that a batch that panics leaves no reply to which a corrected build is held.
-fn store_replies(
-    progress: &Progress,
-    decided: &DecidedBatch,
-    replies: &[Bytes],
-    is_volatile: bool,
-) {
-    let Some(store) = &progress.store else { return };
-    store.add(decided.reply_records(replies));
-    if !is_volatile {
-        store.write();
-    }
 }

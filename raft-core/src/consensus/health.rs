@@ -11,7 +11,7 @@ impl Engine {
     /// Takes a step of the audit (`apply/audit.rs`), as the leader.
     pub(crate) fn audit(&self) {
         let history = &self.progress.history;
-        let fence = &self.observer.fence;
+        let fence = &self.guards.fence;
         self.progress.audit.step(self.view.us(), self.term(), &self.members(), history, fence);
     }
 

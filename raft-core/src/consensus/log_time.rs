@@ -231,15 +231,12 @@ impl Engine {
     /// Keeps `serving.rs` up to date until the node has stopped.
     pub(crate) async fn watch_serving(self) {
         let applied = || self.progress.applied.borrow().map(|last| last.index);
-        let observer = &self.observer;
         loop {
             let logged_before = self.log.store().state().last.map(|last| last.index);
             let applied_before = applied();
             sleep(LOOK_INTERVAL).await;
             let is_stuck = applied_before < logged_before && applied() == applied_before;
-            let refuses = observer.is_held.load(Ordering::Relaxed)
-                || observer.low_disk.refuses()
-                || observer.fence.is_up();
+            let refuses = self.guards.refuse_commands() || self.observer.low_disk.refuses();
             if let Some(term) = self.led_term().filter(|_| !is_stuck && !refuses)
                 && let Some(now_ms) = self.clock.in_term(term, self.progress.log_time())
             {

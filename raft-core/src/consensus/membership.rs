@@ -30,7 +30,7 @@ impl Engine {
     ) -> Result<(), FormError> {
         let members: BTreeMap<NodeId, MemberInfo> =
             members.into_iter().map(|record| node_of(&record)).collect();
-        if self.observer.terms_from_clock {
+        if self.guards.terms_from_clock {
             return self.initialize_at_clock(members).await;
         }
         match self.log_scope.wrap(self.raft.initialize(members)).await {

@@ -127,7 +127,7 @@ impl ClusterJoiner {
         if !self.see(heard).await {
             return false;
         }
-        if self.engine.observer().never_votes && clusters_of(heard).is_empty() {
+        if self.engine.guards().never_votes && clusters_of(heard).is_empty() {
             let why = WaitReason::Admission(
                 "this node cannot form a cluster because it never votes, and no cluster answers \
                  yet"
@@ -265,7 +265,7 @@ impl ClusterJoiner {
         if !self.is_kept(adopted.await) {
             return false;
         }
-        self.engine.observer().is_held.store(is_held, Ordering::Relaxed);
+        self.engine.guards().is_held.store(is_held, Ordering::Relaxed);
         self.registry.follow(listed, &removed);
         self.belong(cluster);
         self.events.emit(Event::Joined { cluster_id: cluster });

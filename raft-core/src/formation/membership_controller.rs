@@ -147,7 +147,7 @@ impl MembershipController {
             Ok(()) => Reply::Joined(proto::Joined {
                 cluster_id: cluster_id.into(),
                 membership: Some(self.engine.stored_membership()),
-                is_held: self.engine.observer().is_held.load(Ordering::Relaxed),
+                is_held: self.engine.guards().is_held.load(Ordering::Relaxed),
             }),
             Err(AdmissionError::NotLeader) => Reply::NotLeader(leader()),
             Err(AdmissionError::Refused(reason, detail)) => {

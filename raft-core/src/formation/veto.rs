@@ -14,7 +14,7 @@ pub(crate) async fn own(engine: &Engine) -> Option<String> {
     if engine.kept_store().is_some() {
         return Some(kept_store::VETO.into());
     }
-    let veto = engine.observer().formation_veto.clone().filter(|_| engine.is_fresh())?;
+    let veto = engine.guards().formation_veto.clone().filter(|_| engine.is_fresh())?;
     spawn_blocking(move || (veto.0)()).await.unwrap_or_else(|error| Some(error.to_string()))
 }
 

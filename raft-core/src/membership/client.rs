@@ -52,11 +52,11 @@ impl MemberClient {
         registry: Arc<MemberRegistry>,
         channels: Channels,
         types: Option<Arc<CheckedTypes>>,
+        never_votes: bool,
         observer: &Observer,
     ) -> MemberClient {
         let refusals = Arc::new(Refusals::new(&observer.events, &registry));
         let (round_trips, metrics) = (watch::Sender::default(), Arc::clone(&observer.metrics));
-        let never_votes = observer.never_votes;
         MemberClient {
             registry,
             channels,

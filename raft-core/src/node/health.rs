@@ -54,13 +54,13 @@ impl Node {
     /// proposals and subscriptions then fail. Ask before reading the state in any other way.
     #[must_use]
     pub fn is_fenced(&self) -> bool {
-        self.running.observer.fence.is_up()
+        self.running.engine.guards().fence.is_up()
     }
 
     /// Says whether the replies or the state of a fenced replica have differed, and where.
     #[must_use]
     pub fn fence_reason(&self) -> Option<String> {
-        self.running.observer.fence.reason()
+        self.running.engine.guards().fence.reason()
     }
 
     /// Returns the versions in this node's data; `None` unless its state machine is typed.

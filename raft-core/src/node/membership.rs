@@ -56,7 +56,7 @@ impl Node {
     /// It is `None` for good once that number was reached, and with a list of members.
     #[must_use]
     pub fn awaited_voters(&self) -> Option<usize> {
-        let is_held = self.running.observer.is_held.load(Ordering::Relaxed);
+        let is_held = self.running.engine.guards().is_held.load(Ordering::Relaxed);
         is_held.then(|| hold::needed_voters(&self.running.config))
     }
 
@@ -66,7 +66,7 @@ impl Node {
     #[must_use]
     pub fn predecessor(&self) -> Option<NodeId> {
         let own = self.own_member();
-        if own.name.is_empty() || self.running.observer.never_votes {
+        if own.name.is_empty() || self.running.engine.guards().never_votes {
             return None;
         }
         let us = self.running.config.node_id;
@@ -183,7 +183,7 @@ impl Node {
     #[doc(hidden)]
     #[must_use]
     pub fn accepts_vote(&self) -> bool {
-        self.running.config.assembly.is_some() && !self.running.observer.never_votes
+        self.running.config.assembly.is_some() && !self.running.engine.guards().never_votes
     }
 
     /// Gives the vote of an absent member to a standby that has caught up, without the usual waits,

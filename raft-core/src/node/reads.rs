@@ -69,7 +69,7 @@ impl Node {
     #[doc(alias("watch", "change_feed"))]
     #[must_use]
     pub fn subscribe(&self, from: Option<Position>) -> Subscription {
-        let fence = self.running.observer.fence.clone();
+        let fence = self.running.engine.guards().fence.clone();
         Subscription::begin(self.running.engine.changes(), fence, from, self.running.ended.clone())
     }
 

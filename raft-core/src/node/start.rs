@@ -1,10 +1,12 @@
 //! Start of a node: directory, log, state machine, port, consensus, service.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use raft_core_net::descriptors;
 use raft_core_types::position::Position;
+use raft_core_types::schema::Types;
 use tokio::sync::{mpsc, watch};
 use tonic::service::Routes;
 use tracing::{Instrument as _, Span};
@@ -13,13 +15,13 @@ use crate::config::{Config, require};
 use crate::consensus::apply::attached::Attached;
 use crate::consensus::apply::history::History;
 use crate::consensus::apply::machine::Machine;
+use crate::consensus::guards::Guards;
 use crate::consensus::log_clock::LogClock;
 use crate::consensus::{Engine, EngineParts};
 use crate::error::StartError;
-use crate::identity::fence::Fence;
 use crate::identity::retired::Retirement;
 use crate::identity::time_floor::TimeFloor;
-use crate::identity::{clock_gap, hold, schema_file};
+use crate::identity::{clock_gap, schema_file};
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
@@ -50,7 +52,6 @@ use crate::types::start_options::StartOptions;
 use crate::types::status::{Role, Status};
 
 /// Starts a node. If a step fails, the earlier ones are undone.
-#[expect(clippy::too_many_lines, reason = "older than this check")]
 pub(crate) async fn start(
     config: Config,
     machine: Box<dyn OnDiskStateMachine>,
@@ -58,108 +59,55 @@ pub(crate) async fn start(
     environment: Environment,
     options: StartOptions,
 ) -> Result<Running, StartError> {
+    // The settings come first, so that a mistake in them changes no file.
     config.validate()?;
-    let accepted = accepted_changes(&options)?;
+    let options = StartOptions { accept_changed_replies: accepted_changes(&options)?, ..options };
     let mut config = with_effective_heartbeat(config);
-    let prepared = {
-        let (config, environment, node) = (config.clone(), environment.clone(), Span::current());
-        let types = machine.types();
-        let prepare = move || node.in_scope(|| NodeStorage::prepare(&config, &environment, types));
-        spawn_blocking(prepare).await
-    };
-    let storage = prepared.map_err(|error| StartError::Engine(error.into()))??;
-    // If this call is dropped, the task keeps the data directory until the write has ended.
-    let restored = tokio::spawn(storage.restore_vote().in_current_span()).await;
-    let mut storage = restored.map_err(|error| StartError::Engine(error.into()))??;
-    storage.observer.never_votes = options.never_votes;
-    storage.observer.terms_from_clock = options.terms_from_clock;
-    storage.observer.formation_veto = options.veto_formation.clone();
-    storage.observer.is_held = Arc::new(hold::holds(&config, &storage.directory.files).into());
-    storage.observer.fence = Fence::load(&storage.directory.files, options.no_fence).into();
-    let listener = environment
-        .transport
-        .listen(config.listen)
-        .await
-        .map_err(|source| StartError::Bind { address: config.listen, source })?;
-    let address = listener
-        .local_addr()
-        .map_err(|source| StartError::Bind { address: config.listen, source })?;
-    let identity = storage.directory.identity;
+
+    let storage = open_storage(&config, &environment, machine.types()).await?;
     // A node that finds its cluster itself has generated its own id.
-    config.node_id = identity.node_id;
+    config.node_id = storage.directory.identity.node_id;
+
+    // The port is bound before the replay, which can take long, so that a taken one shows at once.
+    let unbound = |source| StartError::Bind { address: config.listen, source };
+    let listener = environment.transport.listen(config.listen).await.map_err(unbound)?;
+    let address = listener.local_addr().map_err(unbound)?;
+
     let formation_state =
         formation::formation_state(&config, &storage.directory, &environment.random)?;
-    let own = MemberRecord {
-        member: config.own_member(),
-        incarnation: Some(identity.incarnation),
-        signing_key: storage.signing_key.public(),
-        readable_version: config.readable_version,
-    };
-    let kept = StoredIdentity {
-        identity,
-        starts: storage.starts.clone(),
-        incarnations: storage.directory.incarnations()?,
-        lineage: storage.directory.lineage(),
-    };
     let tasks = TaskSet::of_this_node(&storage.observer.fatal_error);
     let retirement = Retirement::new(&storage.directory.files, &tasks);
-    let registry = Arc::new(MemberRegistry::new(kept, own, &config.members, retirement.clone()));
-    storage.observer.events.name_by(registry.clone());
-    let credentials = storage.credentials.as_ref().map(watch::Sender::subscribe);
-    let addresses = Arc::clone(&registry);
-    let addresses = Arc::new(move |id| addresses.addresses(id));
-    let (transport, timeout) = (&environment.transport, config.connect_timeout);
-    let channels = Channels::new(transport, addresses, credentials.clone(), &config, &tasks);
-    let members = MemberClient::new(registry, channels, storage.types.clone(), &storage.observer);
+    let starting = Starting { config, options, environment, storage, tasks, retirement };
+    let members = starting.member_client()?;
+
     let query_types = machine.query_types();
     let owner = Arc::clone(&members.registry);
     let (machine, wake_ups) = Attached::new(machine, move || owner.identity().lineage_id());
-    let machine =
-        Machine::start(machine, storage.observer.fatal_error.clone()).map_err(|error| {
-            StartError::Engine(
-                format!("failed to start the state machine's thread: {error}").into(),
-            )
-        })?;
-    let saved_gap_ms = clock_gap::read(&storage.directory.files);
-    let floor = TimeFloor::read(&storage.directory.files).unwrap_or_default();
-    let parts = EngineParts {
-        log: Arc::clone(&storage.log),
-        machine: machine.clone(),
-        lost: storage.lost.clone(),
-        history: History::new(program_and_types(&storage), members.registry.process()),
-        snapshots: storage.snapshots.clone(),
-        replies: machine
-            .typed
-            .as_ref()
-            .map(|typed| storage.reply_store(typed, options.keep_reply_bytes)),
-        accepted,
-        files: storage.directory.files.clone(),
-        build: storage.build(machine.typed.as_deref()),
-        keep_log_bytes: options.keep_log_bytes,
-        members: members.clone(),
-        retirement,
-        clock: Arc::new(LogClock::new(Arc::clone(&environment.clock), saved_gap_ms, floor)),
-        observer: storage.observer.clone(),
-    };
-    let engine = match start_engine(&config, parts, &storage).await {
+    let machine = starting.start_machine(machine)?;
+
+    let engine = match starting.start_engine(&machine, &members).await {
         Ok(engine) => engine,
         Err(error) => {
+            // Both may write to the data directory, which is released on return.
             machine.stop(true).await;
-            tasks.end().await;
+            starting.tasks.end().await;
             return Err(error);
         }
     };
+
+    // Nothing fails from here on. The limits of connections depend on that of descriptors.
     descriptors::raise();
+    starting.check_own_address(address);
+    let Starting { config, options, storage, tasks, .. } = starting;
     let connection_limits = ConnectionLimits::new(&config);
-    let expect = config.assembly.as_ref().map_or(0, |assembly| assembly.bootstrap_expect);
-    if config.members.len() > 1 || expect > 1 {
-        let own = config.own_member().address;
-        tasks.spawn(try_own_address(Arc::clone(transport), own, address));
-    }
+    let credentials = storage.credentials.as_ref().map(watch::Sender::subscribe);
+    let timeout = config.connect_timeout;
     let sockets = listener::accept(listener, credentials, timeout, &connection_limits, &tasks);
+
     let (status, status_seen) = watch::channel(first_status(&config, &members, &engine));
     let queries =
         query_types.map(|types| Arc::new(QueryRunner::new(&types, &engine, &machine, &options)));
+    let has_timers = !options.no_timers;
     let parts = NodeParts {
         config,
         options,
@@ -174,17 +122,155 @@ pub(crate) async fn start(
         status: status_seen,
         queries,
     };
-    let has_timers = !parts.options.no_timers;
     let running = open(parts, status, sockets, services);
+
     if has_timers {
         running.leading.tasks.spawn(wake_up::run(running.leading.clone(), wake_ups));
     }
-    running.leading.tasks.spawn(Arc::clone(&running.forward.proposer.founding).run());
-    if running.forward.proposer.has_strict_mode() {
-        let (leading, members) = (running.leading.clone(), running.members.clone());
-        running.leading.tasks.spawn(new_cluster::run(leading, members));
-    }
+    start_founding(&running);
     Ok(running)
+}
+
+/// Locks the data directory, and opens all that is in it.
+async fn open_storage(
+    config: &Config,
+    environment: &Environment,
+    types: Option<Types>,
+) -> Result<NodeStorage, StartError> {
+    let config = config.clone();
+    let environment = environment.clone();
+    let node = Span::current();
+    let prepare = move || node.in_scope(|| NodeStorage::prepare(&config, &environment, types));
+    let prepared = spawn_blocking(prepare).await;
+    let storage = prepared.map_err(|error| StartError::Engine(error.into()))??;
+
+    // If this call is dropped, the task keeps the data directory until the write has ended.
+    let restored = tokio::spawn(storage.restore_vote().in_current_span()).await;
+    restored.map_err(|error| StartError::Engine(error.into()))?
+}
+
+/// A node whose storage is open, and whose consensus does not run yet.
+struct Starting {
+    config: Config,
+    options: StartOptions,
+    environment: Environment,
+    storage: NodeStorage,
+    tasks: TaskSet,
+    retirement: Retirement,
+}
+
+impl Starting {
+    /// Returns what the settings and the data directory say about the members.
+    fn registry(&self) -> Result<MemberRegistry, StartError> {
+        let Starting { config, storage, .. } = self;
+        let identity = storage.directory.identity;
+        debug_assert_eq!(config.node_id, identity.node_id, "the node runs under its stored id");
+
+        let own = MemberRecord {
+            member: config.own_member(),
+            incarnation: Some(identity.incarnation),
+            signing_key: storage.signing_key.public(),
+            readable_version: config.readable_version,
+        };
+        let kept = StoredIdentity {
+            identity,
+            starts: storage.starts.clone(),
+            incarnations: storage.directory.incarnations()?,
+            lineage: storage.directory.lineage(),
+        };
+        Ok(MemberRegistry::new(kept, own, &config.members, self.retirement.clone()))
+    }
+
+    fn member_client(&self) -> Result<MemberClient, StartError> {
+        let Starting { config, options, environment, storage, tasks, .. } = self;
+        let registry = Arc::new(self.registry()?);
+        storage.observer.events.name_by(registry.clone());
+
+        let credentials = storage.credentials.as_ref().map(watch::Sender::subscribe);
+        let known = Arc::clone(&registry);
+        let addresses = Arc::new(move |id| known.addresses(id));
+        let channels = Channels::new(&environment.transport, addresses, credentials, config, tasks);
+
+        let types = storage.types.clone();
+        Ok(MemberClient::new(registry, channels, types, options.never_votes, &storage.observer))
+    }
+
+    fn start_machine(&self, machine: impl OnDiskStateMachine) -> Result<Machine, StartError> {
+        Machine::start(machine, self.storage.observer.fatal_error.clone()).map_err(|error| {
+            let why = format!("failed to start the state machine's thread: {error}");
+            StartError::Engine(why.into())
+        })
+    }
+
+    fn engine_parts(&self, machine: &Machine, members: &MemberClient) -> EngineParts {
+        let Starting { config, options, environment, storage, .. } = self;
+        let files = &storage.directory.files;
+        let typed = machine.typed.as_deref();
+        let saved_gap_ms = clock_gap::read(files);
+        let floor = TimeFloor::read(files).unwrap_or_default();
+
+        EngineParts {
+            log: Arc::clone(&storage.log),
+            machine: machine.clone(),
+            lost: storage.lost.clone(),
+            history: History::new(program_and_types(storage), members.registry.process()),
+            snapshots: storage.snapshots.clone(),
+            replies: typed.map(|typed| storage.reply_store(typed, options.keep_reply_bytes)),
+            accepted: options.accept_changed_replies,
+            files: files.clone(),
+            build: storage.build(typed),
+            keep_log_bytes: options.keep_log_bytes,
+            members: members.clone(),
+            retirement: self.retirement.clone(),
+            clock: Arc::new(LogClock::new(Arc::clone(&environment.clock), saved_gap_ms, floor)),
+            guards: Arc::new(Guards::load(config, options, files)),
+            observer: storage.observer.clone(),
+        }
+    }
+
+    /// Replays the log, and starts consensus.
+    async fn start_engine(
+        &self,
+        machine: &Machine,
+        members: &MemberClient,
+    ) -> Result<Engine, StartError> {
+        debug_assert!(self.storage.lost_vote.is_none(), "the node must not vote twice in a term");
+        let engine = Engine::start(&self.config, self.engine_parts(machine, members)).await?;
+
+        // The types are recorded only once they have read the stored data. After a refused start,
+        // the former build thus finds its own.
+        if let Err(error) = self.record_types().await {
+            engine.stop().await;
+            return Err(error);
+        }
+        Ok(engine)
+    }
+
+    async fn record_types(&self) -> Result<(), StartError> {
+        let Some(text) = self.storage.unrecorded_schema.clone() else { return Ok(()) };
+        let files = self.storage.directory.files.clone();
+        let written = spawn_blocking(move || schema_file::write(&files, text.as_bytes())).await;
+        written.map_err(|error| StartError::Engine(error.into()))?
+    }
+
+    /// Tries the address that other members will call, if there are to be any.
+    fn check_own_address(&self, bound: SocketAddr) {
+        let config = &self.config;
+        let expect = config.assembly.as_ref().map_or(0, |assembly| assembly.bootstrap_expect);
+        if config.members.len() > 1 || expect > 1 {
+            let transport = Arc::clone(&self.environment.transport);
+            self.tasks.spawn(try_own_address(transport, config.own_member().address, bound));
+        }
+    }
+}
+
+/// Starts the tasks that write the first entries of a new cluster.
+fn start_founding(running: &Running) {
+    let Running { leading, members, forward, .. } = running;
+    leading.tasks.spawn(Arc::clone(&forward.proposer.founding).run());
+    if forward.proposer.has_strict_mode() {
+        leading.tasks.spawn(new_cluster::run(leading.clone(), members.clone()));
+    }
 }
 
 /// Returns the position up to which replies may change, if the operator has named one.
@@ -200,27 +286,11 @@ fn accepted_changes(options: &StartOptions) -> Result<Option<Position>, StartErr
 /// Returns a number that is equal for replicas whose checksums can be compared, or 0 if the program
 /// is unknown. One program can contain several versions of a state machine.
 fn program_and_types(storage: &NodeStorage) -> u32 {
-    let types = storage.types.as_ref().filter(|_| storage.program != 0);
-    let types = types.map(|types| types.own.of_snapshots().to_string()).unwrap_or_default();
-    crc32c::crc32c_append(storage.program, types.as_bytes())
-}
-
-/// Starts consensus, and records the types once they have read the stored data.
-async fn start_engine(
-    config: &Config,
-    parts: EngineParts,
-    storage: &NodeStorage,
-) -> Result<Engine, StartError> {
-    let engine = Engine::start(config, parts).await?;
-    if let Some(text) = storage.unrecorded_schema.clone() {
-        let files = storage.directory.files.clone();
-        let written = spawn_blocking(move || schema_file::write(&files, text.as_bytes())).await;
-        if let Err(error) = written.unwrap_or_else(|error| Err(StartError::Engine(error.into()))) {
-            engine.stop().await;
-            return Err(error);
-        }
+    if storage.program == 0 {
+        return 0;
     }
-    Ok(engine)
+    let types = storage.types.as_ref().map(|types| types.own.of_snapshots().to_string());
+    crc32c::crc32c_append(storage.program, types.unwrap_or_default().as_bytes())
 }
 
 fn with_effective_heartbeat(config: Config) -> Config {
@@ -257,12 +327,15 @@ fn open(
         rejections: Arc::default(),
         assembly: assembly.clone(),
     };
+
     // Before any call is served, so that no caller can pass for one of the members in the log.
     monitor::membership::follow(engine, members, &observer.events, tasks);
     let (serving, server) = serve::start(service, services, sockets, tasks);
+
     let (stop_requests, received_requests) = mpsc::channel(1);
     let tls = monitor::start(&parts, &reads, assembly.as_ref(), &stop_requests);
     assembly.inspect(|assembly| formation::assemble(assembly, &parts, &status));
+
     let forward = Arc::new(Forward {
         propose_streams: ProposeStreams::new(members.clone(), tasks),
         proposer,
@@ -271,6 +344,8 @@ fn open(
     });
     let (stopping, tasks) = (serving.clone(), tasks.clone());
     let leading = Leading { forward: forward.clone(), reads: reads.clone(), tasks, stopping };
+
+    // From here on, this task owns the data directory. It stops the node once all handles are gone.
     let NodeParts { config, storage, members, engine, machine, tasks, .. } = parts;
     let (span, files) = (tasks.span().clone(), storage.directory.files.clone());
     let shutdown = Shutdown {
@@ -286,6 +361,7 @@ fn open(
     };
     let (ended, ended_seen) = watch::channel(None);
     tokio::spawn(shutdown.wait(received_requests, ended).instrument(span.clone()));
+
     Running {
         span,
         config,

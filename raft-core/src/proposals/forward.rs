@@ -49,7 +49,7 @@ impl Forward {
             if status.borrow_and_update().role == Role::Stopped {
                 return Err(stopped());
             }
-            if self.engine.observer().fence.is_up() {
+            if self.engine.guards().fence.is_up() {
                 return Err(ProposeError::NoLeader { detail: ReadError::Fenced.to_string() });
             }
             match self.engine.leader() {

@@ -134,8 +134,7 @@ impl Proposer {
             Err(why) => return Pending::Answered(Err(why)),
         };
         let is_application = command.session.as_ref().is_none_or(|session| session.sequence > 0);
-        let observer = self.engine.observer();
-        if is_application && (observer.is_held.load(Ordering::Relaxed) || observer.fence.is_up()) {
+        if is_application && self.engine.guards().refuse_commands() {
             return Pending::Answered(Err(NotLeading::NotNow));
         }
         if self.awaits_strict_mode.load(Ordering::Relaxed)

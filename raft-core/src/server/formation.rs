@@ -78,7 +78,7 @@ impl Service {
             query_types: self.queries.as_ref().filter(|_| to.id == 0).map(|it| it.types.clone()),
             applied: applied.map(|at| proto::Position { term: at.term, index: at.index }),
             voters: u32::try_from(self.engine.members().voters.len()).unwrap_or(u32::MAX),
-            is_held: self.engine.observer().is_held.load(Ordering::Relaxed),
+            is_held: self.engine.guards().is_held.load(Ordering::Relaxed),
             ..proto::HelloReply::default()
         };
         if let Some(FormationService { formation_state, .. }) = &self.assembly {

@@ -39,7 +39,7 @@ impl Service {
         let identity = registry.identity();
         let result = if self.engine.leader() == Some(identity.node_id) {
             Reply::Joined(Joined {
-                is_held: self.engine.observer().is_held.load(Ordering::Relaxed),
+                is_held: self.engine.guards().is_held.load(Ordering::Relaxed),
                 cluster_id: identity.cluster_id.into(),
                 membership: Some(self.engine.stored_membership()),
             })

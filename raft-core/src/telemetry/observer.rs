@@ -9,14 +9,12 @@ use raft_core_types::position::Position;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::identity::fence::Fence;
 use crate::runtime::fatal_error::FatalError;
 use crate::storage::disk_space::{LowDisk, WaterMarks};
 use crate::telemetry::event::Event;
 use crate::telemetry::events::Events;
 use crate::telemetry::metrics::Metrics;
 use crate::types::blocked_timers::Blockage;
-use crate::types::formation_veto::FormationVeto;
 
 /// Measurements, events, disk state and fatal error of a node; cheap to clone. All clones share the
 /// same state.
@@ -30,10 +28,6 @@ pub(crate) struct Observer {
     pub(crate) low_disk: Arc<LowDisk>,
     /// Whether this node's calls reach a quorum but not the leader.
     pub(crate) misses_leader: Arc<AtomicBool>,
-    /// Whether this node holds commands back after a restore (`identity/hold.rs`).
-    pub(crate) is_held: Arc<AtomicBool>,
-    /// Whether this replica has differed from a majority.
-    pub(crate) fence: Arc<Fence>,
     /// Id of the leader that answers this node's calls; 0 if there is none.
     pub(crate) reached_leader: Arc<AtomicU64>,
     /// Time until which priorities must not undo this node's last transfer of leadership.
@@ -42,12 +36,6 @@ pub(crate) struct Observer {
     pub(crate) discarded_snapshot: watch::Sender<Option<(Position, String)>>,
     /// The wake-up that this leader keeps proposing in vain.
     pub(crate) blocked_timers: Arc<Blockage>,
-    /// Whether this node must stay a learner. It is set before consensus starts.
-    pub(crate) never_votes: bool,
-    /// Whether a cluster that this node forms takes its first term from the clock; set likewise.
-    pub(crate) terms_from_clock: bool,
-    /// The application's objection to a new cluster. It is set before consensus starts.
-    pub(crate) formation_veto: Option<FormationVeto>,
     /// Fatal error that stops the node, once a part of it has failed.
     pub(crate) fatal_error: FatalError,
 }
@@ -60,15 +48,10 @@ impl Default for Observer {
             metrics,
             low_disk: Arc::default(),
             misses_leader: Arc::default(),
-            is_held: Arc::default(),
-            fence: Arc::default(),
             reached_leader: Arc::default(),
             handed_over_until: watch::Sender::new(None),
             discarded_snapshot: watch::Sender::new(None),
             blocked_timers: Arc::default(),
-            never_votes: false,
-            terms_from_clock: false,
-            formation_veto: None,
             fatal_error: FatalError::default(),
         }
     }

@@ -25,6 +25,7 @@ use tonic::Status;
 
 use crate::consensus::apply::Raft;
 use crate::consensus::apply::progress::Progress;
+use crate::consensus::guards::Guards;
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log::{Log, id_of};
 use crate::consensus::log_clock::LogClock;
@@ -59,6 +60,8 @@ pub(crate) struct InboundCalls {
     pub(crate) heard: LeaderContact,
     /// Progress of the applier.
     pub(crate) progress: Arc<Progress>,
+    /// What keeps this node from serving or voting.
+    pub(crate) guards: Arc<Guards>,
     /// State of this node's disk and of its calls to the leader, which is sent with replies.
     pub(crate) observer: Observer,
     /// Clocks of this node.
@@ -185,7 +188,7 @@ impl InboundCalls {
         self.heard.record(from, term);
         self.clock.set(term, log_clock);
         if let Some(audit) = audit {
-            self.progress.audit.receive(audit, &self.progress.history, &self.observer.fence);
+            self.progress.audit.receive(audit, &self.progress.history, &self.guards.fence);
         }
         if let Some(digest) = digest {
             self.progress.history.receive(digest);
@@ -222,9 +225,9 @@ impl InboundCalls {
             leader_priority: self.observer.metrics.leader_priority.get() as u32,
             has_handed_over: self.observer.has_handed_over(),
             // A fenced standby must not take the place of a sound voter.
-            never_votes: self.observer.never_votes || self.observer.fence.is_up(),
+            never_votes: self.guards.never_votes || self.guards.fence.is_up(),
             audit: self.progress.audit.take_report(),
-            is_fenced: self.observer.fence.is_up(),
+            is_fenced: self.guards.fence.is_up(),
             has_room_to_free: self.observer.low_disk.has_room_to_free(),
         }
     }

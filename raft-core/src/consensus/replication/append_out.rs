@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::future::pending;
 use std::pin::pin;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use futures_util::Stream;
 use futures_util::future::{Fuse, FusedFuture as _, FutureExt as _};
@@ -44,62 +45,84 @@ where
 {
     let is_single = input.size_hint() == (1, Some(1));
     let Some(first) = input.next().await else { return Ok(Box::pin(stream::empty())) };
+
     if peer.outbound.quiet_term.load(Ordering::Relaxed) == first.vote.leader_id.term {
-        return Err(
-            Unreachable::from_string("replication is paused: the leader has no quorum").into()
-        );
+        let why = "replication is paused: the leader has no quorum";
+        return Err(Unreachable::from_string(why).into());
     }
     if is_single {
-        let reply = heartbeat(peer, heartbeats, &first).await?;
-        return Ok(Box::pin(stream::iter([Ok(reply)])));
+        return Ok(only(heartbeat(peer, heartbeats, &first).await?));
     }
+
+    // An empty member may need a snapshot, and must get it before it can replay anything.
     if first.prev_log_id.is_none() {
         Box::pin(seed::before_first_entry(bulk, first.vote)).await?;
     }
+    replicate(bulk, first, input).await
+}
+
+/// Opens a stream for entries, and sends `first` and then the `rest` on it.
+async fn replicate<S>(
+    peer: &PeerClient,
+    first: Request,
+    rest: S,
+) -> Result<BoxStream<'_, Answer>, CallError>
+where
+    S: Stream<Item = Request> + Send + Unpin + 'static,
+{
     let window = peer.outbound.append_window;
+
     // openraft starts anew when a member's record changes, while the former stream still delivers.
-    let sending = match is_large(&first) {
-        true => Some(bulk.metrics.sending.lock().await),
-        false => bulk.metrics.sending.try_lock().ok(),
+    // Large entries wait for its end, and only then ask what the member lacks.
+    let sending = if is_large(&first) {
+        Some(peer.metrics.sending.lock().await)
+    } else {
+        peer.metrics.sending.try_lock().ok()
     };
+
     let open = if is_large(&first) {
-        if let Some(held) = held_already(bulk, &first).await? {
-            return Ok(Box::pin(stream::iter([Ok(Ok(Some(held)))])));
+        if let Some(held) = held_already(peer, &first).await? {
+            return Ok(matched_up_to(held));
         }
+
         // Asks first whether the entries fit the member's log, so that they are not sent in vain.
         let question = Request { entries: Vec::new(), ..first };
-        let mut open = AppendStream::open(bulk, &question, window).await?;
-        if let Err(refusal) = timely_reply(bulk, &mut open).await? {
-            return Ok(Box::pin(stream::iter([Ok(Err(refusal))])));
+        let mut open = AppendStream::open(peer, &question, window).await?;
+        if let Err(refusal) = timely_reply(peer, &mut open).await? {
+            return Ok(only(Err(refusal)));
         }
-        open.send(bulk, &first)?;
+        open.send(peer, &first)?;
         Ok(open)
     } else {
-        AppendStream::open(bulk, &first, window).await
+        AppendStream::open(peer, &first, window).await
     };
+
     if PlantedBug::FalseQuorum.is_planted()
-        && let (Err(_), Some(last)) = (&open, first.entries.last())
+        && open.is_err()
+        && let Some(last) = first.entries.last()
     {
-        return Ok(Box::pin(stream::iter([Ok(Ok(Some(last.id)))])));
+        return Ok(matched_up_to(last.id));
     }
-    let mut pipe = AppendPipeline {
-        input: Some(CommitDelay::new(input)),
+
+    let mut pipeline = AppendPipeline {
+        input: Some(CommitDelay::new(rest)),
         open: open?,
         under_way: VecDeque::with_capacity(window),
         window,
-        peer: bulk,
+        peer,
         _sending: sending,
     };
-    pipe.sent(&first);
-    Ok(Box::pin(stream::unfold(Some(pipe), |pipe: Option<AppendPipeline<'_, S>>| async move {
-        let mut pipe = pipe?;
-        match pipe.next_answer().await {
-            Ok(Some(Ok(matched))) => Some((Ok(Ok(matched)), Some(pipe))),
-            Ok(Some(refused)) => Some((Ok(refused), None)),
-            Ok(None) => None,
-            Err(error) => Some((Err(error), None)),
-        }
-    })))
+    pipeline.sent(&first);
+    Ok(pipeline.into_answers())
+}
+
+/// Returns a stream that ends after this reply. openraft then opens a new one.
+fn only(reply: AppendResult<TypeConfig>) -> BoxStream<'static, Answer> {
+    Box::pin(stream::iter([Ok(reply)]))
+}
+
+fn matched_up_to(entry: LogId) -> BoxStream<'static, Answer> {
+    only(Ok(Some(entry)))
 }
 
 fn is_large(request: &Request) -> bool {
@@ -122,10 +145,10 @@ async fn held_already(peer: &PeerClient, request: &Request) -> Result<Option<Log
         // Older programs do not name the end of their log.
         Err(_) => peer.metrics.acknowledged(request.vote.leader_id.term),
     };
-    match ids.find(|id| Some(position(*id)) == end) {
-        None => Ok(None),
-        held => Ok(ask_for(peer, request, held).await?.unwrap_or(None)),
-    }
+
+    // A hint does not say that the entry is durable, so the member has to confirm it.
+    let Some(held) = ids.find(|id| Some(position(*id)) == end) else { return Ok(None) };
+    Ok(ask_for(peer, request, Some(held)).await?.unwrap_or(None))
 }
 
 /// Asks whether the member has an entry of `request` on its disk.
@@ -152,12 +175,17 @@ async fn heartbeat(
         && open.send(peer, request).is_ok()
         && let Ok(reply) = timely_reply(peer, &mut open).await
     {
-        *kept = Some(open).filter(|_| reply.is_ok());
+        if reply.is_ok() {
+            *kept = Some(open);
+        }
         return Ok(reply);
     }
+
     let mut open = AppendStream::open(peer, request, 1).await?;
     let reply = timely_reply(peer, &mut open).await?;
-    *kept = Some(open).filter(|_| reply.is_ok());
+    if reply.is_ok() {
+        *kept = Some(open);
+    }
     Ok(reply)
 }
 
@@ -168,26 +196,50 @@ struct AppendPipeline<'p, S> {
     /// `None` once it has ended.
     input: Option<CommitDelay<S>>,
     open: AppendStream,
-    /// Times at which the pending requests were passed to the connection, oldest first, and the
-    /// bytes of their entries.
-    under_way: VecDeque<(Instant, usize)>,
+    /// Requests without a reply, oldest first.
+    under_way: VecDeque<Sent>,
     window: usize,
     peer: &'p PeerClient,
     _sending: Option<MutexGuard<'p, ()>>,
 }
 
+/// A request that was passed to the connection.
+struct Sent {
+    at: Instant,
+    /// Size of its entries.
+    bytes: usize,
+}
+
 impl<S> AppendPipeline<'_, S> {
     fn sent(&mut self, request: &Request) {
-        self.under_way.push_back((Instant::now(), bytes_of(request)));
+        debug_assert!(self.has_room(), "a request is taken only while there is room for it");
+        self.under_way.push_back(Sent { at: Instant::now(), bytes: bytes_of(request) });
         self.peer.metrics.under_way.set(self.under_way.len() as u64);
     }
 
     fn answered(&mut self, reply: &AppendResult<TypeConfig>) {
-        let sent = self.under_way.pop_front();
-        self.peer.metrics.under_way.set(self.under_way.len() as u64);
-        if let (Some((sent, _)), Ok(_)) = (sent, reply) {
-            self.peer.metrics.replicate.time(sent.elapsed());
+        debug_assert!(!self.under_way.is_empty(), "the stream refuses a reply without a request");
+        if let Some(sent) = self.under_way.pop_front()
+            && reply.is_ok()
+        {
+            self.peer.metrics.replicate.time(sent.at.elapsed());
         }
+        self.peer.metrics.under_way.set(self.under_way.len() as u64);
+    }
+
+    fn has_room(&self) -> bool {
+        assert!(self.under_way.len() <= self.window, "the window is kept");
+        let bytes: usize = self.under_way.iter().map(|sent| sent.bytes).sum();
+        self.under_way.len() < self.window && bytes < STREAM_WINDOW_BYTES as usize
+    }
+
+    /// Returns the time for which the oldest request may make no progress, if there is one.
+    fn stall_timeout(&self) -> Option<Duration> {
+        let outbound = &self.peer.outbound;
+        if self.under_way.front()?.bytes >= LARGE_BYTES {
+            return Some(outbound.transfer_stall.max(outbound.append_stall));
+        }
+        Some(outbound.append_stall)
     }
 }
 
@@ -197,33 +249,40 @@ impl<S> Drop for AppendPipeline<'_, S> {
     }
 }
 
-impl<S: Stream<Item = Request> + Send + Unpin> AppendPipeline<'_, S> {
+impl<'p, S: Stream<Item = Request> + Send + Unpin + 'p> AppendPipeline<'p, S> {
+    /// Returns the replies, up to the first refusal or error.
+    fn into_answers(self) -> BoxStream<'p, Answer> {
+        Box::pin(stream::unfold(Some(self), |pipeline: Option<Self>| async move {
+            let mut pipeline = pipeline?;
+            let answer = pipeline.next_answer().await.transpose()?;
+            let has_matched = matches!(answer, Ok(Ok(_)));
+            Some((answer, has_matched.then_some(pipeline)))
+        }))
+    }
+
+    /// Sends further requests until the oldest has its reply; `None` once all have theirs.
     async fn next_answer(&mut self) -> Result<Option<AppendResult<TypeConfig>>, CallError> {
-        // Later requests give the oldest one no more time.
-        let (peer, mut stalled) = (self.peer, pin!(Fuse::terminated()));
+        let peer = self.peer;
+        let mut stalled = pin!(Fuse::terminated());
         loop {
             if self.under_way.is_empty() && self.input.is_none() {
                 return Ok(None);
             }
-            assert!(self.under_way.len() <= self.window, "the window is kept");
-            let bytes: usize = self.under_way.iter().map(|(_, bytes)| bytes).sum();
-            let has_room =
-                self.under_way.len() < self.window && bytes < STREAM_WINDOW_BYTES as usize;
+
+            // The timer is set once, so that later requests give the oldest one no more time.
+            if stalled.is_terminated()
+                && let Some(stall) = self.stall_timeout()
+            {
+                stalled.set(peer.unless_stalled(stall, RPCTypes::AppendEntries, pending()).fuse());
+            }
+
+            let has_room = self.has_room();
             let next_input = async {
                 match &mut self.input {
                     Some(input) if has_room => input.next().await,
                     _ => pending().await,
                 }
             };
-            if stalled.is_terminated()
-                && let Some((_, bytes)) = self.under_way.front()
-            {
-                let stall = match bytes {
-                    LARGE_BYTES.. => peer.outbound.transfer_stall.max(peer.outbound.append_stall),
-                    _ => peer.outbound.append_stall,
-                };
-                stalled.set(peer.unless_stalled(stall, RPCTypes::AppendEntries, pending()).fuse());
-            }
             tokio::select! {
                 reply = self.open.reply(self.peer) => {
                     let reply = reply?;

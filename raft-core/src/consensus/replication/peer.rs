@@ -15,6 +15,7 @@ use tonic::{Code, Status};
 
 use crate::config::Config;
 use crate::consensus::apply::progress::Progress;
+use crate::consensus::guards::Guards;
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log_clock::LogClock;
 use crate::consensus::replication::clocks::MemberClocks;
@@ -54,6 +55,8 @@ pub(crate) struct OutboundCalls {
     pub(crate) heard: LeaderContact,
     /// Clock readings of the members.
     pub(crate) clocks: Arc<MemberClocks>,
+    /// What keeps this node from serving or voting.
+    pub(crate) guards: Arc<Guards>,
     /// Receiver of measurements, events and faults.
     pub(crate) observer: Observer,
 }
@@ -65,6 +68,7 @@ impl OutboundCalls {
         (offers, progress): (SnapshotOffers, Arc<Progress>),
         (clock, heard): (Arc<LogClock>, LeaderContact),
         config: &Config,
+        guards: Arc<Guards>,
         observer: Observer,
     ) -> OutboundCalls {
         // Even with short election timeouts, a busy disk may take a second.
@@ -81,6 +85,7 @@ impl OutboundCalls {
             clock,
             heard,
             clocks: Arc::default(),
+            guards,
             observer,
         }
     }

@@ -67,7 +67,7 @@ async fn needs_state(peer: &PeerClient, vote: Vote) -> Result<bool, CallError> {
     let registry = &peer.outbound.members.registry;
     let version = registry.reported_version(peer.id);
     let is_older = version.is_some_and(|version| version < registry.own().readable_version);
-    Ok(is_empty && !is_older && !peer.outbound.observer.fence.is_up())
+    Ok(is_empty && !is_older && !peer.outbound.guards.fence.is_up())
 }
 
 /// Requests a newer snapshot if one is needed and possible. Fails then, so that openraft retries.

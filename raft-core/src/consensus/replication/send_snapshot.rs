@@ -53,7 +53,7 @@ pub(crate) async fn send(
 }
 
 fn check_fence(peer: &PeerClient) -> Result<(), Unreachable<TypeConfig>> {
-    match peer.outbound.observer.fence.is_up() {
+    match peer.outbound.guards.fence.is_up() {
         true => Err(Unreachable::from_string("a fenced replica sends no snapshot")),
         false => Ok(()),
     }

@@ -26,7 +26,7 @@ pub(super) async fn run(engine: Engine, files: DataFiles) {
         if leads {
             engine.audit();
         }
-        let reason = observer.fence.reason();
+        let reason = engine.guards().fence.reason();
         let is_up = reason.is_some();
         if is_up != is_saved {
             let files = files.clone();
@@ -57,6 +57,6 @@ pub(super) async fn run(engine: Engine, files: DataFiles) {
             tracing::info!(to, "this replica is fenced: transferring leadership");
             engine.transfer_leadership(to).await;
         }
-        let _ = timeout(STEP, observer.fence.changed()).await;
+        let _ = timeout(STEP, engine.guards().fence.changed()).await;
     }
 }

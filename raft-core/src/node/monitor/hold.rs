@@ -22,7 +22,7 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(6);
 ///
 /// A node that joins gets its hold before it gets any membership.
 pub(super) async fn run(engine: Engine, client: MemberClient, files: DataFiles, needed: usize) {
-    let is_held = &engine.observer().is_held;
+    let is_held = &engine.guards().is_held;
     let mut changed = engine.members_changed();
     loop {
         changed.mark_unchanged();
