@@ -6,7 +6,8 @@
 //! - `types.rs`, `settings.rs`, `runtime.rs`, `log_filter.rs`: openraft as this crate configures
 //!   it. `wire.rs` converts its types to messages.
 //! - `propose.rs`: proposals on the leader, and their outcome if it loses leadership.
-//!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has limits.
+//!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has limits,
+//!   and `rounds.rs` lets concurrent proposals leave together.
 //! - `log.rs`: the log, on top of `raft_core_log::LogStore`. It also persists votes and the
 //!   committed pointer.
 //! - `replication.rs`: messages between the engines of the members.
@@ -46,6 +47,7 @@ pub(crate) mod refusal;
 mod replay;
 mod replication;
 mod responder;
+mod rounds;
 mod runtime;
 mod serving;
 mod settings;
@@ -149,6 +151,7 @@ pub(crate) struct EngineParts {
 #[derive(Clone)]
 pub(crate) struct Engine {
     raft: Raft,
+    queue: Arc<rounds::Queue<propose::Queued>>,
     log: Log,
     lost: LostEntries,
     inbound: Arc<InboundCalls>,
@@ -289,6 +292,7 @@ impl Engine {
             last_transfer: Arc::default(),
             inbound: Arc::new(inbound),
             raft,
+            queue: Arc::new(rounds::Queue::new()),
             log,
             lost: parts.lost,
             log_scope,
@@ -420,6 +424,7 @@ impl Engine {
     /// fails at its next block, and changes nothing on disk from now on. Returns `false` after a
     /// panic.
     pub(crate) async fn stop(&self) -> bool {
+        self.close_queue();
         let is_sound = self.log_scope.wrap(self.raft.try_shutdown()).await.is_ok();
         if !is_sound {
             tracing::error!(

@@ -2,6 +2,7 @@
 
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::raft::ClientWriteResult;
+use openraft::raft::responder::Responder;
 use raft_core_rpc::reply::Outcome;
 use raft_core_types::applied::Applied;
 use raft_core_types::error::ProposeError;
@@ -16,6 +17,7 @@ use crate::consensus::in_flight::Permit;
 use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
 use crate::consensus::refusal::NotLeading;
 use crate::consensus::responder::Timed;
+use crate::consensus::rounds::Rounds;
 use crate::consensus::types::{CommittedLeader, LogId, Proposal, TypeConfig, position};
 
 /// Result of a proposal: the outcome of the command, or the reason why it certainly was not
@@ -29,6 +31,28 @@ pub(crate) struct Submitted {
     reply: oneshot::Receiver<ClientWriteResult<TypeConfig>>,
 }
 
+/// A command that waits for its round.
+pub(super) struct Queued {
+    proposal: Proposal,
+    term: Option<u64>,
+    responder: Timed<ClientWriteResult<TypeConfig>>,
+}
+
+impl Queued {
+    fn into_write(self) -> (Proposal, Option<Timed<ClientWriteResult<TypeConfig>>>) {
+        (self.proposal, Some(self.responder))
+    }
+}
+
+/// Closes the queue however its task ends, even with the runtime.
+struct CloseOnDrop(Engine);
+
+impl Drop for CloseOnDrop {
+    fn drop(&mut self) {
+        self.0.close_queue();
+    }
+}
+
 impl Engine {
     /// Submits a command with its timestamp to consensus. If `term` is set, it is proposed only if
     /// this node leads that term. `permit` is returned when consensus is done with the command.
@@ -38,13 +62,58 @@ impl Engine {
         term: Option<u64>,
         permit: Permit,
     ) -> Result<Submitted, NotLeading> {
+        // A long batch must leave turns to other tasks.
+        tokio::task::consume_budget().await;
+
         let (responder, reply) = Timed::new(&self.observer.metrics, permit);
-        let mut write = self.raft.write(Proposal::new(command)).responder(responder);
-        if let Some(term) = term {
-            write = write.with_leader(CommittedLeader::from(term));
+        let proposal = Proposal::new(command);
+        let bytes = proposal.0.len();
+        if !self.queue.push(Queued { proposal, term, responder }, bytes) {
+            return Err(NotLeading::Stopped);
         }
-        write.await.map_err(|_| NotLeading::Stopped)?;
         Ok(Submitted { term, reply })
+    }
+
+    /// Passes the submitted commands to openraft (`rounds.rs`), until the node has stopped.
+    pub(crate) fn run_rounds(self) -> impl Future<Output = ()> {
+        let guard = CloseOnDrop(self);
+        async move {
+            let engine = &guard.0;
+            let mut rounds = Rounds::of(&engine.queue);
+            loop {
+                let (mut round, under_way) = rounds.next().await;
+                let Some(last) = round.last_mut() else { return };
+                last.responder.round = Some(under_way);
+                if engine.write(round).await.is_err() {
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Sends one message for each run of commands with the same term. openraft checks that term and
+    /// its leadership as it appends, so both hold however long the commands have waited.
+    async fn write(&self, round: Vec<Queued>) -> Result<(), NotLeading> {
+        let mut rest = round.into_iter();
+        while let Some(term) = rest.as_slice().first().map(|first| first.term) {
+            let alike = rest.as_slice().iter().take_while(|it| it.term == term).count();
+            let commands = rest.by_ref().take(alike).map(Queued::into_write);
+            let mut write = self.raft.write_many(commands);
+            if let Some(term) = term {
+                write = write.with_leader(CommittedLeader::from(term));
+            }
+            write.await.map_err(|_| NotLeading::Stopped)?;
+        }
+        Ok(())
+    }
+
+    /// Refuses the queued commands and all later ones. Their callers learn that they were not
+    /// proposed, whereas a dropped responder would leave that open.
+    pub(super) fn close_queue(&self) {
+        for queued in self.queue.close() {
+            let refusal = ClientWriteError::ForwardToLeader(ForwardToLeader::empty());
+            Responder::<TypeConfig, _>::on_complete(queued.responder, Err(refusal));
+        }
     }
 
     /// Waits for the answer to a submitted command. Cancel safe.
@@ -107,6 +176,9 @@ impl Engine {
         to: &ForwardToLeader<TypeConfig>,
         term: Option<u64>,
     ) -> NotLeading {
+        if self.queue.is_closed() {
+            return NotLeading::Stopped;
+        }
         let seen = self.view.seen();
         if seen.leads && term.is_none_or(|term| term == seen.vote.leader_id.term) {
             return NotLeading::NotNow;

@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::consensus::in_flight::Permit;
+use crate::consensus::rounds::UnderWay;
 use crate::telemetry::metrics::Metrics;
 
 /// Forwards the reply, and measures the time until a quorum has stored the command.
@@ -20,6 +21,8 @@ pub(crate) struct Timed<T> {
     /// The command counts as in flight until consensus is done with it, even if its caller no
     /// longer waits.
     permit: Permit,
+    /// Present for the last command of a round.
+    pub(super) round: Option<UnderWay>,
 }
 
 impl<T> Timed<T> {
@@ -27,7 +30,7 @@ impl<T> Timed<T> {
     pub(crate) fn new(metrics: &Arc<Metrics>, permit: Permit) -> (Timed<T>, oneshot::Receiver<T>) {
         let (reply, waiting) = oneshot::channel();
         let (given, metrics) = (Instant::now(), Arc::clone(metrics));
-        (Timed { reply, given, metrics, permit }, waiting)
+        (Timed { reply, given, metrics, permit, round: None }, waiting)
     }
 }
 

@@ -62,6 +62,7 @@ pub(crate) fn start(
     if engine.rebuilds() > 0 {
         observer.events.emit(Event::MachineRebuilt);
     }
+    tasks.spawn(engine.clone().run_rounds());
     tasks.spawn(engine.clone().run_timer(config.clone()));
     tasks.spawn(distance::watch(members.clone(), config.clone(), observer.events.clone()));
     tasks.spawn(engine.clone().run_failover(members.channels.clone(), config.heartbeat_interval));
