@@ -387,7 +387,7 @@ impl Engine {
 
     /// Returns the current term of this node.
     pub(crate) fn term(&self) -> u64 {
-        self.view.seen().vote.leader_id.term
+        self.view.term()
     }
 
     /// Returns whether this node has neither log entries nor a snapshot. The check reads the log,
@@ -406,12 +406,7 @@ impl Engine {
         let mut view = self.view.clone();
         loop {
             update(&self.members_stamp, view.membership_ids());
-            status.send_if_modified(|status| {
-                let next = view.status(status);
-                let changed = *status != next;
-                *status = next;
-                changed
-            });
+            status.send_if_modified(|status| view.update(status));
             let summary = StatusSummary::from(&*status.borrow());
             update(&self.summary, summary);
             if let Err(fatal) = view.changed().await {

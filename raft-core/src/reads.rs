@@ -120,9 +120,9 @@ impl Reads {
             })
         };
         let stopped = {
-            let mut status = status.clone();
+            let mut summary = engine.summary();
             // An error means that the sender is gone, because the node has stopped.
-            async move { drop(status.wait_for(|status| status.role == Role::Stopped).await) }
+            async move { drop(summary.wait_for(|summary| summary.role == Role::Stopped).await) }
         };
         Reads {
             us: config.node_id,

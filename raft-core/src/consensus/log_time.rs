@@ -109,11 +109,9 @@ impl Engine {
     }
 
     fn try_stamp(&self) -> Result<u64, NotLeading> {
-        let seen = self.view.seen();
-        if !seen.leads {
-            return Err(NotLeading::NotLeader(seen.leader));
-        }
-        let term = seen.vote.leader_id.term;
+        let Some(term) = self.view.term_as_leader() else {
+            return Err(NotLeading::NotLeader(self.leader()));
+        };
         let now = self.clock.in_term(term, self.progress.log_time());
         let now = now.or_else(|| self.set_clock(term, true));
         let applied_ms = self.progress.log_time();

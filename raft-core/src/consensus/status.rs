@@ -65,6 +65,8 @@ pub(crate) struct EngineView {
     silence: Duration,
     /// Time without answers from a quorum after which this node no longer reports itself as leader.
     quorum_silence: Duration,
+    /// Membership whose voters [`update`](EngineView::update) has last written.
+    listed: Option<Arc<StoredMembership>>,
     /// Role, vote and membership.
     server: WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>,
     /// Progress of the log, and replies to a leader.
@@ -120,6 +122,7 @@ impl EngineView {
             epoch: (InstantOf::<TypeConfig>::now(), Instant::now()),
             silence: heard.silence,
             quorum_silence: config.quorum_loss_probe_interval,
+            listed: None,
             server: raft.server_metrics(),
             data: raft.data_metrics(),
             all: raft.metrics(),
@@ -131,11 +134,21 @@ impl EngineView {
         self.us
     }
 
+    /// Returns the current term of this node.
+    pub(crate) fn term(&self) -> u64 {
+        self.server.borrow_watched().vote.leader_id.term
+    }
+
+    /// Returns the term that openraft considers this node to lead, even if no other member answers.
+    pub(crate) fn term_as_leader(&self) -> Option<u64> {
+        let server = self.server.borrow_watched();
+        (server.state == ServerState::Leader).then_some(server.vote.leader_id.term)
+    }
+
     /// Returns whether openraft considers this node the leader of `term`, even if no other member
     /// answers.
     pub(crate) fn is_leader_of(&self, term: u64) -> bool {
-        let server = self.server.borrow_watched();
-        server.state == ServerState::Leader && server.vote.leader_id.term == term
+        self.term_as_leader() == Some(term)
     }
 
     fn since_heard(&self, leader: NodeId) -> Option<Duration> {
@@ -203,8 +216,9 @@ impl EngineView {
         }
     }
 
-    /// Returns the current public status. `rebuilds` and the ids are taken from `base`.
-    pub(crate) fn status(&mut self, base: &Status) -> Status {
+    /// Brings the public status up to date, and returns whether it has changed. This runs several
+    /// times for each write, so it allocates only for a new membership.
+    pub(crate) fn update(&mut self, status: &mut Status) -> bool {
         let has_stopped = self.stopped().is_err();
         let (last_log, committed, snapshot) = {
             let data = self.data.borrow_watched();
@@ -221,17 +235,21 @@ impl EngineView {
             ServerState::Learner => Role::Learner,
             ServerState::Shutdown => Role::Stopped,
         };
-        Status {
-            role,
-            term: server.vote.leader_id.term,
-            leader: self.leader(&server),
-            committed: at_least(applied, committed),
-            applied,
-            last_log: at_least(applied, last_log),
-            snapshot: snapshot.map(position),
-            voters: voters(&server.membership_config),
-            ..base.clone()
+
+        let mut changed = set(&mut status.role, role);
+        changed |= set(&mut status.term, server.vote.leader_id.term);
+        changed |= set(&mut status.leader, self.leader(&server));
+        changed |= set(&mut status.committed, at_least(applied, committed));
+        changed |= set(&mut status.applied, applied);
+        changed |= set(&mut status.last_log, at_least(applied, last_log));
+        changed |= set(&mut status.snapshot, snapshot.map(position));
+
+        let membership = &server.membership_config;
+        if !self.listed.as_ref().is_some_and(|listed| Arc::ptr_eq(listed, membership)) {
+            changed |= set(&mut status.voters, voters(membership));
+            self.listed = Some(Arc::clone(membership));
         }
+        changed
     }
 
     /// Returns the index of the last entry in the newest snapshot.
@@ -242,10 +260,7 @@ impl EngineView {
     /// Returns the time after which a quorum may have been silent for too long to report this node
     /// as leader; `None` if it does not lead.
     fn next_check(&self) -> Option<Duration> {
-        let term = {
-            let server = self.server.borrow_watched();
-            (server.state == ServerState::Leader).then_some(server.vote.leader_id.term)?
-        };
+        let term = self.term_as_leader()?;
         let left = self.quorum_silence.checked_sub(self.quorum_silent_for(term));
         Some(left.unwrap_or(self.quorum_silence).max(CHECK_PAUSE_MIN))
     }
@@ -337,6 +352,13 @@ impl EngineView {
         let matched = (*data.replication.as_ref()?.get(&id)?)?;
         Some(data.last_log?.index.saturating_sub(matched.index))
     }
+}
+
+/// Sets a field, and returns whether that has changed it.
+fn set<T: PartialEq>(field: &mut T, next: T) -> bool {
+    let differs = *field != next;
+    *field = next;
+    differs
 }
 
 fn voters(stored: &StoredMembership) -> Vec<Member> {

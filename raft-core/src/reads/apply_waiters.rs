@@ -8,7 +8,7 @@ use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raft_core_types::position::Position;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 
 use crate::runtime::tasks::TaskSet;
 
@@ -20,6 +20,8 @@ type Applied = watch::Receiver<Option<Position>>;
 pub(crate) struct ApplyWaiters {
     applied: Applied,
     waiting: Arc<Mutex<Waiting>>,
+    /// Wakes the task, which follows `applied` only while there are readers.
+    first_reader: Arc<Notify>,
 }
 
 /// Invariant: every reader in `readers` waits for a position beyond the last one checked, and will
@@ -44,18 +46,22 @@ impl ApplyWaiters {
     ) -> ApplyWaiters {
         let waiting = Arc::default();
         let (mut following, end) = (applied.clone(), NotifyOnDrop(Arc::clone(&waiting)));
+        let first_reader = Arc::new(Notify::new());
+        let arrival = Arc::clone(&first_reader);
         tasks.spawn(async move {
             tokio::pin!(stopped);
             loop {
                 let at = following.borrow_and_update().unwrap_or_default();
                 end.wake(at);
+                let has_readers = !lock(&end.0).readers.is_empty();
                 tokio::select! {
-                    changed = following.changed() => if changed.is_err() { return },
+                    changed = following.changed(), if has_readers => if changed.is_err() { return },
+                    () = arrival.notified(), if !has_readers => {}
                     () = &mut stopped => return,
                 }
             }
         });
-        ApplyWaiters { applied, waiting }
+        ApplyWaiters { applied, waiting, first_reader }
     }
 
     /// Waits until `upto` is applied and returns the last applied position; `None` if the node
@@ -73,6 +79,9 @@ impl ApplyWaiters {
             let key = (upto, waiting.next);
             waiting.next += 1;
             waiting.readers.insert(key, wake);
+            if waiting.readers.len() == 1 {
+                self.first_reader.notify_one();
+            }
             key
         };
         let _leaves = RemoveOnDrop { key, waiting: &self.waiting };
