@@ -203,6 +203,7 @@ impl Node {
     #[doc(alias("applied_index", "last_applied"))]
     #[must_use]
     pub fn applied(&self) -> Position {
+        self.running.reads.note_reader();
         self.running.engine.applied().borrow().unwrap_or_default()
     }
 
@@ -217,6 +218,7 @@ impl Node {
     /// Watches the status of the node.
     #[must_use]
     pub fn watch_status(&self) -> watch::Receiver<Status> {
+        self.running.reads.note_reader();
         self.running.status.clone()
     }
 

@@ -148,10 +148,22 @@ impl Reads {
         if self.engine.guards().fence.is_up() {
             return Err(ReadError::Fenced);
         }
+        self.note_reader();
         match level {
             ReadLevel::AtLeast(position) => self.wait_applied(position, deadline).await,
             ReadLevel::Stale { max_age } => self.stale(max_age, deadline).await,
             _ => self.linearizable(deadline).await,
+        }
+    }
+
+    /// Makes leaders announce commits to this node promptly from now on. They learn that from its
+    /// next reply to entries, or from a request for a read index.
+    pub(crate) fn note_reader(&self) {
+        if self.engine.note_reader() && self.engine.leader().is_some_and(|id| id != self.us) {
+            let remote = self.remote.clone();
+            self.tasks.spawn(async move {
+                remote.join().await;
+            });
         }
     }
 
@@ -164,7 +176,8 @@ impl Reads {
         }
     }
 
-    async fn linearizable(&self, deadline: Instant) -> Result<Position, ReadError> {
+    /// The engine calls this directly for reads that say nothing about the application.
+    pub(crate) async fn linearizable(&self, deadline: Instant) -> Result<Position, ReadError> {
         if PlantedBug::RestoredLeader.is_planted() && self.engine.may_have_led() {
             return Ok(self.applied());
         }

@@ -83,6 +83,7 @@ mod chaos {
     mod overlap;
     mod partitions;
     mod preference;
+    mod rounds;
     mod stopping;
 }
 

@@ -30,6 +30,17 @@ impl Engine {
         self.progress.is_rollback_open(version, self.offers.newest().as_ref())
     }
 
+    /// Records that the application reads or watches this node's state. Returns `true` if the leader
+    /// may be holding back news of a commit, because nobody has done so before.
+    pub(crate) fn note_reader(&self) -> bool {
+        let has_readers = &self.progress.has_readers;
+        if has_readers.load(Ordering::Relaxed) || has_readers.swap(true, Ordering::Relaxed) {
+            return false;
+        }
+        let logged = self.log.store().state().last.map(|last| last.index);
+        logged > self.progress.applied.borrow().map(|last| last.index)
+    }
+
     /// Returns whether the log lacks entries that it once had.
     pub(crate) fn has_lost_entries(&self) -> bool {
         self.lost.had().is_some()

@@ -55,7 +55,7 @@ impl Node {
         };
         let deadline = deadline(SNAPSHOT_TIMEOUT);
         let mut discarded = self.running.observer.discarded_snapshot.subscribe();
-        let mut status = self.watch_status();
+        let mut status = self.running.status.clone();
         loop {
             let contained = status.borrow_and_update().snapshot;
             if let Some(contained) = contained.filter(|contained| *contained >= wanted) {
@@ -99,7 +99,7 @@ impl Node {
     /// ```
     #[doc(alias("leadership_transfer", "transfer_leader", "move_leader", "step_down"))]
     pub async fn transfer_leadership(&self, to: Option<NodeId>) -> Result<NodeId, OperatorError> {
-        let mut status = self.watch_status();
+        let mut status = self.running.status.clone();
         let (us, leader, role) = {
             let status = status.borrow_and_update();
             (status.node_id, status.leader, status.role)

@@ -44,7 +44,7 @@ impl Node {
 
     /// Waits until this node, which finds its cluster itself, is a member.
     pub(super) async fn assembled(&self) -> Result<(), BootstrapError> {
-        let mut status = self.watch_status();
+        let mut status = self.running.status.clone();
         let there = |status: &Status| status.role == Role::Stopped || !status.voters.is_empty();
         match status.wait_for(there).await {
             Ok(status) if status.role != Role::Stopped => Ok(()),

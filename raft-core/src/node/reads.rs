@@ -69,6 +69,7 @@ impl Node {
     #[doc(alias("watch", "change_feed"))]
     #[must_use]
     pub fn subscribe(&self, from: Option<Position>) -> Subscription {
+        self.running.reads.note_reader();
         let fence = self.running.engine.guards().fence.clone();
         Subscription::begin(self.running.engine.changes(), fence, from, self.running.ended.clone())
     }

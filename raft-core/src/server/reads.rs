@@ -17,7 +17,11 @@ impl Service {
         at: Remote,
         request: ReadIndexRequest,
     ) -> Result<ReadIndexReply, Status> {
-        self.admit(Rpc::ReadIndex, at, request.caller.as_ref()).await?;
+        let caller = self.admit(Rpc::ReadIndex, at, request.caller.as_ref()).await?;
+        if caller.is_member {
+            self.engine.observer().metrics.peer(caller.id).set_has_readers(true);
+        }
+
         let confirmed =
             timeout(requested_timeout(request.deadline_ms), self.reads.confirm_here()).await;
         let result = match confirmed.unwrap_or(Err(NotLeading::NotNow)) {

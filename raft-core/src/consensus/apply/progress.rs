@@ -42,6 +42,8 @@ pub(crate) struct Progress {
     pub(crate) keys_full_until: AtomicU64,
     /// Whether entries are applied by the rules of 0.1.2.
     pub(crate) has_new_rules: AtomicBool,
+    /// Whether the application has read or watched the state (`replication/commit_delay.rs`).
+    pub(crate) has_readers: AtomicBool,
     /// Jumps of the term. They are updated before `applied`.
     pub(crate) term_gaps: watch::Sender<TermGaps>,
     /// Highest applied command version.
@@ -73,6 +75,7 @@ impl Progress {
             log_time_unix_ms: AtomicU64::new(0),
             keys_full_until: AtomicU64::new(0),
             has_new_rules: AtomicBool::new(false),
+            has_readers: AtomicBool::new(false),
             term_gaps: watch::Sender::default(),
             version: AtomicU32::new(0),
             distrusted: AtomicU64::new(0),

@@ -229,6 +229,7 @@ impl InboundCalls {
             audit: self.progress.audit.take_report(),
             is_fenced: self.guards.fence.is_up(),
             has_room_to_free: self.observer.low_disk.has_room_to_free(),
+            has_no_readers: !self.progress.has_readers.load(Ordering::Relaxed),
         }
     }
 }

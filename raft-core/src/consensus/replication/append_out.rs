@@ -276,6 +276,11 @@ impl<'p, S: Stream<Item = Request> + Send + Unpin + 'p> AppendPipeline<'p, S> {
                 stalled.set(peer.unless_stalled(stall, RPCTypes::AppendEntries, pending()).fuse());
             }
 
+            let has_readers = peer.metrics.has_readers.load(Ordering::Relaxed);
+            if let Some(input) = &mut self.input {
+                input.has_readers = has_readers;
+            }
+
             let has_room = self.has_room();
             let next_input = async {
                 match &mut self.input {
@@ -296,6 +301,7 @@ impl<'p, S: Stream<Item = Request> + Send + Unpin + 'p> AppendPipeline<'p, S> {
                     }
                     None => self.input = None,
                 },
+                () = peer.metrics.first_reader.notified(), if !has_readers => {}
                 late = &mut stalled => return late,
             }
         }

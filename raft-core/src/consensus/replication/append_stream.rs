@@ -153,6 +153,7 @@ impl AppendStream {
         peer.metrics.leader_priority.set(reply.leader_priority.into());
         peer.metrics.never_votes.store(reply.never_votes, Ordering::Relaxed);
         peer.metrics.has_handed_over.store(reply.has_handed_over, Ordering::Relaxed);
+        peer.metrics.set_has_readers(!reply.has_no_readers);
         match result {
             Ok(Some(matched)) => peer.metrics.record_acknowledged(self.term, position(matched)),
             Err(AppendError::Conflict { log_id: lacks, .. }) => self.report_lost(peer, lacks),

@@ -5,12 +5,12 @@
 //! next request with entries contains the same information.
 
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _};
 use openraft::raft::AppendEntriesRequest;
-use tokio::time::{Sleep, sleep};
+use tokio::time::{Instant, Sleep, sleep_until};
 
 use crate::consensus::types::TypeConfig;
 
@@ -22,6 +22,9 @@ type Request = AppendEntriesRequest<TypeConfig>;
 /// time.
 const COMMIT_DELAY: Duration = Duration::from_millis(1);
 
+/// The delay for a member without readers, while entries follow each other within that time.
+const UNREAD_DELAY: Duration = Duration::from_millis(10);
+
 /// Stream of requests to one member. A request without entries is delayed, and dropped if one with
 /// entries follows. That one is later, so its commit index is not lower.
 ///
@@ -30,46 +33,77 @@ const COMMIT_DELAY: Duration = Duration::from_millis(1);
 pub(crate) struct CommitDelay<S> {
     /// `None` once the input has ended.
     input: Option<S>,
-    held: Option<(Request, Pin<Box<Sleep>>)>,
+    held: Option<Held>,
+    timer: Pin<Box<Sleep>>,
+    /// Whether anybody may wait on the member. A change also applies to a held request.
+    pub(crate) has_readers: bool,
+    /// Time of the last request with entries.
+    last_entries: Option<Instant>,
+    /// Whether that came soon enough after the one before to expect another.
+    expects_entries: bool,
+}
+
+#[derive(Debug)]
+struct Held {
+    request: Request,
+    since: Instant,
 }
 
 impl<S> CommitDelay<S> {
     pub(crate) fn new(input: S) -> CommitDelay<S> {
-        CommitDelay { input: Some(input), held: None }
+        CommitDelay {
+            input: Some(input),
+            held: None,
+            timer: Box::pin(sleep_until(Instant::now())),
+            has_readers: true,
+            last_entries: None,
+            expects_entries: false,
+        }
+    }
+
+    fn hold(&mut self, request: Request) {
+        // The first time is kept, so that frequent requests are not delayed indefinitely.
+        let since = self.held.as_ref().map_or_else(Instant::now, |held| held.since);
+        self.held = Some(Held { request, since });
+    }
+
+    fn pass_entries(&mut self) {
+        let now = Instant::now();
+        self.expects_entries = self.last_entries.is_some_and(|last| now < last + UNREAD_DELAY);
+        self.last_entries = Some(now);
+        self.held = None;
+    }
+
+    fn delay(&self) -> Duration {
+        if self.expects_entries && !self.has_readers { UNREAD_DELAY } else { COMMIT_DELAY }
     }
 }
 
 impl<S: Stream<Item = Request> + Unpin> Stream for CommitDelay<S> {
     type Item = Request;
 
-    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Request>> {
-        let CommitDelay { input, held } = self.get_mut();
-        while let Some(coming) = input {
-            match coming.poll_next_unpin(context) {
-                Poll::Ready(Some(request)) if request.entries.is_empty() => {
-                    // Keep the first deadline, so that frequent requests are not delayed
-                    // indefinitely.
-                    let until =
-                        held.take().map_or_else(|| Box::pin(sleep(COMMIT_DELAY)), |(_, at)| at);
-                    *held = Some((request, until));
-                }
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Request>> {
+        while let Some(input) = &mut self.input {
+            match input.poll_next_unpin(context) {
+                Poll::Ready(Some(request)) if request.entries.is_empty() => self.hold(request),
                 Poll::Ready(Some(request)) => {
-                    *held = None;
+                    self.pass_entries();
                     return Poll::Ready(Some(request));
                 }
-                Poll::Ready(None) => *input = None,
+                Poll::Ready(None) => self.input = None,
                 Poll::Pending => break,
             }
         }
-        let over = input.is_none();
-        let due = |(_, until): &mut (Request, Pin<Box<Sleep>>)| {
-            over || until.as_mut().poll(context).is_ready()
-        };
-        match held.take_if(due) {
-            Some((request, _)) => Poll::Ready(Some(request)),
-            None if over => Poll::Ready(None),
-            None => Poll::Pending,
+
+        if self.input.is_some() {
+            let Some(held) = &self.held else { return Poll::Pending };
+            let due = held.since + self.delay();
+            if self.timer.deadline() != due {
+                self.timer.as_mut().reset(due);
+            }
+            ready!(self.timer.as_mut().poll(context));
         }
+        Poll::Ready(self.held.take().map(|held| held.request))
     }
 }
 
@@ -134,6 +168,28 @@ mod tests {
         assert_eq!(now(&mut commit_delay), Some((5, 1)));
         advance(COMMIT_DELAY * 4).await;
         assert_eq!(now(&mut commit_delay), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_notice_waits_longer_only_without_readers_and_between_frequent_entries() {
+        for (has_readers, gap, delay) in [
+            (false, UNREAD_DELAY / 2, UNREAD_DELAY),
+            (false, UNREAD_DELAY, COMMIT_DELAY),
+            (true, UNREAD_DELAY / 2, COMMIT_DELAY),
+        ] {
+            let (sender, mut commit_delay) = commit_delay();
+            commit_delay.has_readers = has_readers;
+            for index in [5, 6] {
+                advance(gap).await;
+                sender.send(request(4, Some(index))).unwrap();
+                assert_eq!(now(&mut commit_delay), Some((4, 1)));
+            }
+
+            let began = Instant::now();
+            sender.send(request(6, None)).unwrap();
+            assert_eq!(said(commit_delay.next().await), (6, 0));
+            assert!((delay..=delay + Duration::from_millis(1)).contains(&began.elapsed()));
+        }
     }
 
     #[tokio::test(start_paused = true)]

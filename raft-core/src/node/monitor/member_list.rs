@@ -13,7 +13,6 @@ use crate::membership::registry::MemberRegistry;
 use crate::reads::Reads;
 use crate::telemetry::event::Event;
 use crate::telemetry::events::Events;
-use crate::types::read_level::ReadLevel;
 
 /// Timeout of a read from the cluster, and pause before the next one. Only a warning waits for it.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,7 +30,7 @@ pub(crate) async fn compare(
     reads: Reads,
     events: Events,
 ) {
-    while reads.read(ReadLevel::Linearizable, Instant::now() + READ_TIMEOUT).await.is_err() {
+    while reads.linearizable(Instant::now() + READ_TIMEOUT).await.is_err() {
         sleep(READ_TIMEOUT).await;
     }
     let us = registry.identity().node_id;

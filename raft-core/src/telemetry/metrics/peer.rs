@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use raft_core_metrics::histogram::{Histogram, STEP};
 use raft_core_metrics::{Gauge, Page};
 use raft_core_types::position::Position;
+use tokio::sync::Notify;
 
 use crate::telemetry::reachability::ReachabilityReports;
 
@@ -23,6 +24,10 @@ pub(crate) struct PeerMetrics {
     pub(crate) low_disk: AtomicBool,
     /// True if it also reported no room for commands that free space.
     pub(crate) is_exhausted: AtomicBool,
+    /// False if the member last reported that nobody reads there.
+    pub(crate) has_readers: AtomicBool,
+    /// Notified when that becomes true.
+    pub(crate) first_reader: Notify,
     /// True if the member last reported that it is fenced.
     pub(crate) is_fenced: AtomicBool,
     /// True if the member last reported that its calls reach a quorum but not this node.
@@ -49,6 +54,8 @@ impl Default for PeerMetrics {
             contacts: ReachabilityReports::default(),
             low_disk: AtomicBool::new(false),
             is_exhausted: AtomicBool::new(false),
+            has_readers: AtomicBool::new(true),
+            first_reader: Notify::new(),
             is_fenced: AtomicBool::new(false),
             misses_us: AtomicBool::new(false),
             leader_priority: Gauge::default(),
@@ -62,6 +69,13 @@ impl Default for PeerMetrics {
 }
 
 impl PeerMetrics {
+    pub(crate) fn set_has_readers(&self, has_readers: bool) {
+        let had_readers = self.has_readers.swap(has_readers, Ordering::Relaxed);
+        if has_readers && !had_readers {
+            self.first_reader.notify_one();
+        }
+    }
+
     /// Returns the last entry that the member acknowledged while this node led `term`.
     pub(crate) fn acknowledged(&self, term: u64) -> Option<Position> {
         let acknowledged = *self.acknowledged.lock().unwrap_or_else(PoisonError::into_inner);
