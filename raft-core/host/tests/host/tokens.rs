@@ -31,7 +31,8 @@ async fn a_running_node_follows_its_tokens_and_certificates() {
     fs::write(site.path("tokens"), format!("\u{feff}# shop\r\nbroken\r\n{}\r\n", saved.trim()))
         .unwrap();
     until("the token is back", async || send(node.get("/who")).await.0 == 200).await;
-    assert!(node.log().contains("line 2"));
+    // The tokens take effect before the error is logged.
+    until("the broken line is named", async || node.log().contains("line 2")).await;
 
     for step in ["Step 1", "Step 2", "Step 3"] {
         site.ends("certs rotate", 0, step);
