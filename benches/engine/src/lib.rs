@@ -10,7 +10,7 @@
 //!    replicated system, in the same run.
 //! 4. All durations go into the [`Histogram`] of a [`Timings`] (`figures.rs`), without those of
 //!    criterion's warm-up ([`Samples`]).
-//! 5. A [`Summary`] prints both side by side, with the targets.
+//! 5. A [`Summary`] prints both side by side.
 //!
 //! Members in one process share processors and one disk, so the figures compare versions of this
 //! code on one machine and do not predict the performance of three.

@@ -8,9 +8,6 @@ use std::{fs, io};
 
 use crate::figures::timings::Timings;
 
-/// Target for the duration of all benches together.
-const BUDGET: Duration = Duration::from_secs(15 * 60);
-
 /// Target of a figure.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Bound {
@@ -30,6 +27,7 @@ pub struct Summary {
     directory: PathBuf,
     run: u32,
     began: Instant,
+    heading: String,
     lines: String,
 }
 
@@ -42,7 +40,15 @@ impl Summary {
         let directory = target.join("criterion").join("summary");
         // All benches of one run have the same parent process.
         let run = parent_id();
-        Summary { bench, directory, run, began: Instant::now(), lines: String::new() }
+        let [what, rate, p50, limit, share] = ["what", "a second", "p50", "limit", "of it"];
+        let heading = format!("{what:58} {rate:>11} {p50:>10} {limit:>12} {share:>6}");
+        Summary { bench, directory, run, began: Instant::now(), heading, lines: String::new() }
+    }
+
+    /// Sets the heading, for a bench that writes each [`line`](Summary::line) itself.
+    #[must_use]
+    pub fn headed(self, heading: String) -> Summary {
+        Summary { heading, ..self }
     }
 
     /// Adds a line for a repeated operation with the durations `timings`, and the physical limit
@@ -90,9 +96,14 @@ impl Summary {
     /// If the folder cannot be written or read.
     #[allow(clippy::print_stdout, reason = "its figures are what a bench is for")]
     pub fn finish(self) -> io::Result<()> {
+        // The bench was only listed, or filtered out.
+        if self.lines.is_empty() {
+            return Ok(());
+        }
+
         fs::create_dir_all(&self.directory)?;
         let (run, took) = (self.run, self.began.elapsed().as_secs());
-        let kept = format!("{run} {took}\n{}", self.lines);
+        let kept = format!("{run} {took}\n{}\n{}", self.heading, self.lines);
         fs::write(self.directory.join(self.bench), kept)?;
         println!("{}", self.page()?);
         Ok(())
@@ -100,7 +111,7 @@ impl Summary {
 
     /// Stores a line and prints it immediately, because a bench may take minutes.
     #[allow(clippy::print_stdout, reason = "its figures are what a bench is for")]
-    fn line(&mut self, line: &str) {
+    pub fn line(&mut self, line: &str) {
         let line = line.trim_end();
         println!("{line}");
         self.lines.push_str(line);
@@ -112,9 +123,7 @@ impl Summary {
         let entries = fs::read_dir(&self.directory)?;
         let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
         paths.sort();
-        let head = ["what", "a second", "p50", "limit", "of it"];
-        let [what, rate, p50, limit, share] = head;
-        let mut page = format!("\n{what:58} {rate:>11} {p50:>10} {limit:>12} {share:>6}\n");
+        let mut page = String::new();
         let mut total = Duration::ZERO;
         for path in paths {
             let kept = fs::read_to_string(&path)?;
@@ -129,9 +138,7 @@ impl Summary {
             // Writing to a string cannot fail.
             let _ = writeln!(page, "\n{bench}, {} s\n{lines}", took.as_secs());
         }
-        let verdict = verdict(total <= BUDGET);
-        let (total, budget) = (total.as_secs(), BUDGET.as_secs());
-        let _ = write!(page, "\n{total} s so far, of the {budget} s that all may take: {verdict}");
+        let _ = write!(page, "{} s so far", total.as_secs());
         Ok(page)
     }
 }

@@ -55,6 +55,12 @@ impl Timings {
     pub fn p50(&self) -> Duration {
         self.each.quantile(0.5).unwrap_or_default()
     }
+
+    /// Returns the 99th percentile, in the same way.
+    #[must_use]
+    pub fn p99(&self) -> Duration {
+        self.each.quantile(0.99).unwrap_or_default()
+    }
 }
 
 /// Runs `act` for `users` users in parallel, `rounds` times each, one after the other. `act`
