@@ -37,8 +37,17 @@ def peers(text: str) -> Rows:
         yield [system, f"{int(writers):,}", rounded(rate), rounded(p99), rounded(ratio)]
 
 
+def replication(text: str) -> Rows:
+    yield ["work", "per second", "p50, ms", "p99, ms", "CPU for each, µs", "busy cores",
+           "commands per sync", "disk alone, per second"]
+    for line in text.splitlines():
+        work, *figures = re.split("  +", line)
+        if work:
+            yield [work, *map(rounded, figures)]
+
+
 def suite(text: str) -> Rows:
-    yield ["work", "per second", "median latency", "share of the machine's limit"]
+    yield ["work", "per second", "median latency", "share of the disk's limit"]
     for line in text.splitlines():
         work, *figures = re.split("  +", line)
         if work and len(figures) > 1:
@@ -76,11 +85,11 @@ def main(path: Path) -> None:
     if "not measured" in text:
         print("This was not measured.")
         return
-    table = {it.__name__: it for it in [peers, suite, scale, typed, keys]}[path.stem]
+    table = {it.__name__: it for it in [peers, replication, suite, scale, typed, keys]}[path.stem]
     heading, *rows = table(text)
     for row in [heading, ["---"] + ["--:"] * (len(heading) - 1), *rows]:
         print("|", " | ".join(row), "|")
-    for failure in re.findall("(?m)^FAILED.*", text):
+    for failure in re.findall("(?m)^FAILED.*|Elections during.*", text):
         print(f"\n{failure}")
 
 

@@ -1,6 +1,6 @@
 //! Lines that compare one of our programs with etcd, and the tables that are made of them.
 
-use crate::labels::{FIGURES, Figure, Label, Language, PROGRAMS, WORKS, Work};
+use crate::labels::{FIGURES, Figure, Label, PROGRAMS, WORKS, Work};
 use crate::run::{P99, RATE, Run, Spread, Summary, grouped, number};
 
 pub(crate) const FIXED_RATE: &str = "fixed rate";
@@ -51,6 +51,10 @@ impl<'a> Line<'a> {
         self.figure.label.name
     }
 
+    pub(crate) fn program(&self) -> &'static str {
+        self.program.name
+    }
+
     pub(crate) fn is_throughput(&self) -> bool {
         self.figure() == RATE && self.workload() != FIXED_RATE
     }
@@ -93,7 +97,7 @@ impl<'a> Line<'a> {
     }
 
     /// Returns etcd's figure and ours, which is bold if it is behind.
-    fn both(&self, separator: &str) -> String {
+    pub(crate) fn both(&self, separator: &str) -> String {
         let [etcd, ours] = [ETCD, self.program.name].map(|system| {
             self.of(system).map_or(NONE.to_owned(), |it| number(it.value * self.figure.scale))
         });
@@ -112,47 +116,38 @@ impl<'a> Line<'a> {
         format!("{} | {ratio}", self.both(" | "))
     }
 
-    fn title(&self, language: Language) -> String {
-        let keys = language.numbers(&grouped(self.run.circumstances.table_keys));
-        let work = self.work.label.text(language).replace("KEYS", &keys);
+    fn title(&self) -> String {
+        let keys = grouped(self.run.circumstances.table_keys);
+        let work = self.work.label.text.replace("KEYS", &keys);
         let unit = match self.summary.clients {
             _ if self.beside(RATE).is_none() => return work,
-            _ if self.workload() == FIXED_RATE => language.pick("a second", "por segundo"),
-            1 => language.pick("caller", "llamada a la vez"),
-            _ => language.pick("callers", "llamadas a la vez"),
+            _ if self.workload() == FIXED_RATE => "a second",
+            1 => "caller",
+            _ => "callers",
         };
-        format!("{work}, {} {unit}", language.numbers(&grouped(self.summary.clients.into())))
+        format!("{work}, {} {unit}", grouped(self.summary.clients.into()))
     }
 }
 
 /// Returns a table of rates, each with the p99 latency of both systems.
-pub(crate) fn throughput<'a>(
-    lines: impl Iterator<Item = &'a Line<'a>>,
-    language: Language,
-) -> String {
-    let heading = language.pick(
-        "per second | our program | etcd | raft-core | ratio | p99 in ms, etcd / ours",
-        "por segundo | programa | etcd | raft-core | proporción | p99 en ms, etcd / nuestro",
-    );
+pub(crate) fn throughput<'a>(lines: impl Iterator<Item = &'a Line<'a>>) -> String {
+    let heading = "per second | our program | etcd | raft-core | ratio | p99 in ms, etcd / ours";
     let rows = lines.map(|line| {
-        let cells = language.numbers(&format!("{} | {}", line.cells(), line.cell_of(P99)));
-        format!("{} | {} | {cells}", line.title(language), line.program.text(language))
+        let cells = format!("{} | {}", line.cells(), line.cell_of(P99));
+        format!("{} | {} | {cells}", line.title(), line.program.text)
     });
     table(heading, rows)
 }
 
 /// Returns a table of other figures.
-pub(crate) fn costs<'a>(lines: impl Iterator<Item = &'a Line<'a>>, language: Language) -> String {
-    let heading = language.pick(
-        "cost | our program | etcd | raft-core | ratio",
-        "coste | programa | etcd | raft-core | proporción",
-    );
+pub(crate) fn costs<'a>(lines: impl Iterator<Item = &'a Line<'a>>) -> String {
+    let heading = "cost | our program | etcd | raft-core | ratio";
     let rows = lines.map(|line| {
-        let figure = line.figure.label.text(language);
+        let figure = line.figure.label.text;
         let separator = if figure == "ms" { "," } else { ":" };
-        let program = line.program.text(language);
-        let cells = language.numbers(&line.cells());
-        format!("{}{separator} {figure} | {program} | {cells}", line.title(language))
+        let program = line.program.text;
+        let cells = line.cells();
+        format!("{}{separator} {figure} | {program} | {cells}", line.title())
     });
     table(heading, rows)
 }
