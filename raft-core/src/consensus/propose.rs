@@ -39,6 +39,12 @@ pub(super) struct Queued {
 }
 
 impl Queued {
+    /// Tells the caller that the command was not proposed. Dropping it would leave that open.
+    fn refuse(self) {
+        let refusal = ClientWriteError::ForwardToLeader(ForwardToLeader::empty());
+        Responder::<TypeConfig, _>::on_complete(self.responder, Err(refusal));
+    }
+
     fn into_write(self) -> (Proposal, Option<Timed<ClientWriteResult<TypeConfig>>>) {
         (self.proposal, Some(self.responder))
     }
@@ -84,8 +90,11 @@ impl Engine {
                 let (mut round, under_way) = rounds.next().await;
                 let Some(last) = round.last_mut() else { return };
                 last.responder.round = Some(under_way);
-                if engine.write(round).await.is_err() {
-                    return;
+
+                let mut rest = round.into_iter();
+                if engine.write(&mut rest).await.is_err() {
+                    engine.close_queue();
+                    return rest.for_each(Queued::refuse);
                 }
             }
         }
@@ -93,9 +102,11 @@ impl Engine {
 
     /// Sends one message for each run of commands with the same term. openraft checks that term and
     /// its leadership as it appends, so both hold however long the commands have waited.
-    async fn write(&self, round: Vec<Queued>) -> Result<(), NotLeading> {
-        let mut rest = round.into_iter();
+    async fn write(&self, rest: &mut std::vec::IntoIter<Queued>) -> Result<(), NotLeading> {
         while let Some(term) = rest.as_slice().first().map(|first| first.term) {
+            // A message that cannot be sent is dropped with its commands.
+            self.view.stopped().map_err(|_| NotLeading::Stopped)?;
+
             let alike = rest.as_slice().iter().take_while(|it| it.term == term).count();
             let commands = rest.by_ref().take(alike).map(Queued::into_write);
             let mut write = self.raft.write_many(commands);
@@ -107,13 +118,9 @@ impl Engine {
         Ok(())
     }
 
-    /// Refuses the queued commands and all later ones. Their callers learn that they were not
-    /// proposed, whereas a dropped responder would leave that open.
+    /// Refuses the queued commands and all later ones.
     pub(super) fn close_queue(&self) {
-        for queued in self.queue.close() {
-            let refusal = ClientWriteError::ForwardToLeader(ForwardToLeader::empty());
-            Responder::<TypeConfig, _>::on_complete(queued.responder, Err(refusal));
-        }
+        self.queue.close().into_iter().for_each(Queued::refuse);
     }
 
     /// Waits for the answer to a submitted command. Cancel safe.

@@ -21,8 +21,8 @@ use tokio::time::{Instant, sleep_until};
 /// millisecond.
 const HOLD: Duration = Duration::from_millis(1);
 
-/// Number of proposals that wait for no further ones. In one huge round, the members would take
-/// turns instead of working at the same time.
+/// Number of proposals that wait for no further ones. If rounds gathered all callers, the members
+/// would take turns instead of working at the same time.
 const FULL_PROPOSALS: usize = 256;
 
 /// The same for their size.

@@ -266,7 +266,7 @@ impl EngineView {
     }
 
     /// Fails with the reason if openraft has stopped.
-    fn stopped(&self) -> Result<(), Fatal<TypeConfig>> {
+    pub(super) fn stopped(&self) -> Result<(), Fatal<TypeConfig>> {
         self.all.borrow_watched().running_state.clone()
     }
 
