@@ -16,6 +16,10 @@ commit=$(git describe --always --exclude "*" --abbrev=8 --dirty 2>/dev/null || e
 # Paths on this machine mean nothing to a reader.
 command=$(sed -E 's/ --(baseline|etcd|data)[ =][^ ]+//g' <<<"$command")
 
+if [[ -v PROGRAMS ]]; then
+  [[ $mode != --engine ]] || { echo "--engine builds its bench, so unset PROGRAMS" >&2; exit 1; }
+  commit=unknown
+fi
 [[ $* != *--only* ]] || { echo "the page needs all parts: give --only to compare itself" >&2; exit 1; }
 for part in command compare tables peers replication suite scale typed keys; do
   [[ $(sed -n "/^<!-- $part -->/,/^<!-- end -->/p" "$page") == *'<!-- end -->' ]] ||
@@ -74,6 +78,7 @@ optional() {
 # Runs the cases of a bench that match a filter, and prints the matching lines of its summary.
 bench() {
   [[ ! -v PROGRAMS ]] || { echo "$1 was not measured."; return; }
+  rm -f "$target/criterion/summary/${1%-only}"
   "${cargo[@]}" bench --locked --profile "$profile" --bench "$1" -- --noplot "$2" >&2
   sed -E '1d; s/^target: (.*[0-9]), wanted.*/\1/' "$target/criterion/summary/${1%-only}" | grep -E "$3"
 }

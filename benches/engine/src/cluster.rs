@@ -229,8 +229,12 @@ pub async fn start_counter_in_memory(config: Config, services: Routes) -> Result
 
 async fn leader(nodes: &[Node]) -> Result<usize, Box<dyn Error>> {
     let first = nodes.first().ok_or("a cluster has members")?;
-    let mut status = first.watch_status();
-    let known = status.wait_for(|status| status.leader.is_some()).await?;
+    // Watching the status would make this member differ from the others, as one that has a reader.
+    let mut known = first.status();
+    while known.leader.is_none() {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+        known = first.status();
+    }
     let leads = |node: &Node| Some(node.status().node_id) == known.leader;
     nodes.iter().position(leads).ok_or_else(|| "a stranger leads".into())
 }
