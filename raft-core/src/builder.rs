@@ -192,6 +192,17 @@ impl NodeBuilder {
         self
     }
 
+    /// Declares that the application looks at its own store only after [`Node::wait_for_read`] or
+    /// [`Node::applied`], and that nobody waits for a side effect of `apply`. Typed state machines
+    /// are always treated in this way.
+    ///
+    /// Until somebody first reads, subscribes or watches the status on this node, it then needs
+    /// fewer messages as a follower, and may apply the last of frequent commands 10 ms late.
+    pub fn reads_through_node(mut self, reads_through_node: bool) -> NodeBuilder {
+        self.options.reads_through_node = reads_through_node;
+        self
+    }
+
     /// Starts although this build [replies differently](crate::error::ChangedReply) to commands up
     /// to a position. **Results that callers were told then change.** The environment variable
     /// `RAFT_ACCEPT_CHANGED_REPLIES` does the same without a new build.

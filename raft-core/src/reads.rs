@@ -148,7 +148,14 @@ impl Reads {
         if self.engine.guards().fence.is_up() {
             return Err(ReadError::Fenced);
         }
-        self.note_reader();
+
+        if matches!(level, ReadLevel::AtLeast(_)) {
+            self.note_reader();
+        } else {
+            // A first read of the other levels asks the leader anyway.
+            self.engine.note_reader();
+        }
+
         match level {
             ReadLevel::AtLeast(position) => self.wait_applied(position, deadline).await,
             ReadLevel::Stale { max_age } => self.stale(max_age, deadline).await,

@@ -70,6 +70,7 @@ impl Settings {
             .data_dir(self.data.join("raft"))
             .members(self.members.iter().cloned())
             .listen(self.listen()?)
+            .reads_through_node(true)
             .max_round_trip(self.max_round_trip)
             .configure(|config| {
                 config.snapshot_after_entries = self.snapshot_after;

@@ -237,6 +237,11 @@ impl Starting {
         debug_assert!(self.storage.lost_vote.is_none(), "the node must not vote twice in a term");
         let engine = Engine::start(&self.config, self.engine_parts(machine, members)).await?;
 
+        // The engine cannot see who reads a store of the application's own.
+        if machine.typed.is_none() && !self.options.reads_through_node {
+            engine.note_reader();
+        }
+
         // The types are recorded only once they have read the stored data. After a refused start,
         // the former build thus finds its own.
         if let Err(error) = self.record_types().await {

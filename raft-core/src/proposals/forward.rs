@@ -122,8 +122,6 @@ impl Forward {
         command: proto::Command,
         deadline: Instant,
     ) -> CallResult {
-        // The caller may look for its write in a store of its own, which the engine cannot see.
-        self.engine.note_reader();
         self.engine.observer().metrics.forwarded_proposals.one();
         let answer = self.propose_streams.to(leader).propose(command, deadline).await;
         let unknown = matches!(answer, Ok(Err(ProposeError::Timeout { .. })));

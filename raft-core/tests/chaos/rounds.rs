@@ -10,8 +10,9 @@ use futures_util::future::join_all;
 use futures_util::poll;
 use raft_core::error::ProposeError;
 use raft_core::membership::NodeId;
-use raft_core::testing::{Cluster, LogKind, simulate_on_this_thread};
-use raft_core::{Node, Position, ReadLevel};
+use raft_core::testing::{Cluster, LogKind, TypedCluster, simulate_on_this_thread};
+use raft_core::{Context, Node, Position, ReadLevel, StateMachine};
+use serde::{Deserialize, Serialize};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
@@ -28,7 +29,6 @@ struct Three {
     follower_id: NodeId,
 }
 
-/// Starts three members, on which nobody has read yet.
 async fn three() -> Three {
     simulate_on_this_thread();
     let ledgers = Ledgers::default();
@@ -128,43 +128,77 @@ async fn a_queued_command_goes_to_the_next_leader_unless_it_names_a_term() {
     assert_eq!(Vec::from_iter(commands), ["first", "slow", "free"]);
 }
 
-/// Writes a few commands 4 ms apart, and returns the position of the last.
-async fn spaced_writes(leader: &Node) -> Position {
-    let mut last = Position::default();
-    for _ in 0..5 {
-        sleep(Duration::from_millis(4)).await;
-        last = leader.propose(Bytes::from("spaced"), TIMEOUT).await.unwrap().position;
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Sum(u64);
+
+impl StateMachine for Sum {
+    type Command = u8;
+    type Reply = ();
+
+    fn apply(&mut self, amount: u8, _: &Context) {
+        self.0 += u64::from(amount);
     }
-    last
 }
 
 /// The delay of a commit notice for a member with readers, including the timer's rounding.
 const PROMPTLY: Duration = Duration::from_millis(2);
 
-#[tokio::test(start_paused = true)]
-async fn only_a_follower_without_readers_waits_for_the_next_entries_to_learn_of_a_commit() {
-    let three = three().await;
-    let unread = three.follower_id % 3 + 1;
-    let _feed = three.cluster.node(three.follower_id).subscribe(None);
+/// Starts three typed members on which nobody has read yet, and returns the leader's id too.
+async fn unread() -> (TypedCluster<Sum>, NodeId) {
+    simulate_on_this_thread();
+    let cluster = Cluster::of(3).log(LogKind::Simulated).start_typed().await;
+    let leader = cluster.leader().await;
+    sleep(Duration::from_secs(10)).await;
+    (cluster, leader)
+}
+
+/// Writes a few commands 4 ms apart, and returns the position of the last.
+async fn spaced_writes(leader: &Node) -> Position {
+    let command = Bytes::from(raft_core::codec::encode(&1_u8).unwrap());
+    let mut last = Position::default();
+    for _ in 0..5 {
+        sleep(Duration::from_millis(4)).await;
+        last = leader.propose(command.clone(), TIMEOUT).await.unwrap().position;
+    }
+    last
+}
+
+/// Returns the members that do not apply the last of such commands promptly.
+async fn late_members(cluster: &Cluster, leader: NodeId) -> BTreeSet<NodeId> {
+    let applied = |id| cluster.node(id).status().applied;
+    let mut late = BTreeSet::new();
 
     // A heartbeat may carry the news by chance, but not each time.
-    let mut late = BTreeSet::new();
     for _ in 0..5 {
-        let last = spaced_writes(&three.leader).await;
+        let last = spaced_writes(&cluster.node(leader)).await;
         sleep(PROMPTLY + Duration::from_millis(1)).await;
-        late.extend((1..=3).filter(|id| three.ledgers.count(*id).1 < last));
+        late.extend((1..=3).filter(|id| applied(*id) < last));
         sleep(Duration::from_millis(10)).await;
-        assert_eq!(three.ledgers.count(unread).1, last);
+        assert_eq!([1, 2, 3].map(applied), [last; 3]);
     }
-    assert_eq!(late, [unread].into());
+    late
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_follower_without_readers_waits_for_the_next_entries_to_learn_of_a_commit() {
+    let (cluster, leader) = unread().await;
+    let followed = leader % 3 + 1;
+    let _feed = cluster.node(followed).subscribe(None);
+    assert_eq!(late_members(&cluster, leader).await, [followed % 3 + 1].into());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_store_whose_readers_the_engine_cannot_see_learns_of_each_commit_promptly() {
+    let three = three().await;
+    assert_eq!(late_members(&three.cluster, three.leader_id).await, [].into());
 }
 
 #[tokio::test(start_paused = true)]
 async fn even_the_first_reader_of_a_follower_does_not_wait_for_the_next_entries() {
     for level in [ReadLevel::AtLeast, |_| ReadLevel::Linearizable] {
-        let three = three().await;
-        let follower = three.cluster.node(three.follower_id);
-        let last = spaced_writes(&three.leader).await;
+        let (cluster, leader) = unread().await;
+        let follower = cluster.node(leader % 3 + 1);
+        let last = spaced_writes(&cluster.node(leader)).await;
         let_others_run().await;
 
         let began = Instant::now();
