@@ -6,7 +6,8 @@
 //! - `types.rs`, `settings.rs`, `runtime.rs`, `log_filter.rs`: openraft as this crate configures
 //!   it. `wire.rs` converts its types to messages.
 //! - `propose.rs`: proposals on the leader, and their outcome if it loses leadership.
-//!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has limits.
+//!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has limits,
+//!   and `rounds.rs` lets concurrent proposals leave together.
 //! - `log.rs`: the log, on top of `raft_core_log::LogStore`. It also persists votes and the
 //!   committed pointer.
 //! - `replication.rs`: messages between the engines of the members.
@@ -17,6 +18,7 @@
 //!   late and silent quorums; `failover.rs`: elections after the leader's process has ended.
 //! - `status.rs`: role, term, leader and progress, as seen by the rest of the crate.
 //! - `leader_contact.rs`: the last message from a leader.
+//! - `guards.rs`: the fence, the hold, and other reasons not to serve or vote.
 //!
 //! When a leader is lost, openraft elects another one, with the timeouts in
 //! `config.rs` (of the crate). `status.rs` decides when this node reports that there is no leader.
@@ -30,6 +32,7 @@ pub(crate) mod apply;
 mod failover;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
+pub(crate) mod guards;
 mod health;
 pub(crate) mod in_flight;
 mod leader_contact;
@@ -44,6 +47,7 @@ pub(crate) mod refusal;
 mod replay;
 mod replication;
 mod responder;
+mod rounds;
 mod runtime;
 mod serving;
 mod settings;
@@ -80,6 +84,7 @@ use crate::consensus::apply::progress::Progress;
 use crate::consensus::apply::recovery::not_started;
 use crate::consensus::apply::snapshot_build::SnapshotBuild;
 use crate::consensus::apply::{Applier, Raft, recovery};
+use crate::consensus::guards::Guards;
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log::Log;
 use crate::consensus::log_clock::{LogClock, StampSignals};
@@ -136,6 +141,8 @@ pub(crate) struct EngineParts {
     pub(crate) retirement: Retirement,
     /// Clocks of this node.
     pub(crate) clock: Arc<LogClock>,
+    /// What keeps this node from serving or voting.
+    pub(crate) guards: Arc<Guards>,
     /// Receiver of measurements, events and faults.
     pub(crate) observer: Observer,
 }
@@ -144,6 +151,7 @@ pub(crate) struct EngineParts {
 #[derive(Clone)]
 pub(crate) struct Engine {
     raft: Raft,
+    queue: Arc<rounds::Queue<propose::Queued>>,
     log: Log,
     lost: LostEntries,
     inbound: Arc<InboundCalls>,
@@ -159,6 +167,7 @@ pub(crate) struct Engine {
     stamps: Arc<StampSignals>,
     serving: Arc<serving::Serving>,
     quiet_term: Arc<AtomicU64>,
+    guards: Arc<Guards>,
     observer: Observer,
     change_lock: ChangeLock,
     /// Entries that set the membership; see [`EngineView::membership_ids`].
@@ -238,7 +247,9 @@ impl Engine {
         // Equal to the leader lease, after which the other members may elect another leader.
         let heard = LeaderContact::new(config.election_timeout_max);
         let shared = (Arc::clone(&parts.clock), heard.clone());
-        let outbound = OutboundCalls::new(parts.members, sent, shared, config, observer.clone());
+        let guards = Arc::clone(&parts.guards);
+        let outbound =
+            OutboundCalls::new(parts.members, sent, shared, config, guards, observer.clone());
         let settings = Arc::new(settings::settings(config)?);
         let (clocks, quiet_term) = (Arc::clone(&outbound.clocks), Arc::clone(&outbound.quiet_term));
         let network = Network(Arc::new(outbound));
@@ -268,6 +279,7 @@ impl Engine {
             lost: parts.lost.clone(),
             heard: heard.clone(),
             progress: Arc::clone(&progress),
+            guards: Arc::clone(&parts.guards),
             observer: observer.clone(),
             clock: Arc::clone(&parts.clock),
         };
@@ -280,6 +292,7 @@ impl Engine {
             last_transfer: Arc::default(),
             inbound: Arc::new(inbound),
             raft,
+            queue: Arc::new(rounds::Queue::new()),
             log,
             lost: parts.lost,
             log_scope,
@@ -293,6 +306,7 @@ impl Engine {
             stamps: Arc::default(),
             serving: Arc::default(),
             quiet_term,
+            guards: parts.guards,
             observer,
             rebuilds: u64::from(recovered.rebuilt),
             images,
@@ -308,6 +322,11 @@ impl Engine {
     /// Returns the receiver of measurements, events and faults.
     pub(crate) fn observer(&self) -> &Observer {
         &self.observer
+    }
+
+    /// Returns what keeps this node from serving or voting.
+    pub(crate) fn guards(&self) -> &Guards {
+        &self.guards
     }
 
     /// Returns the number of times that the state machine had to be rebuilt at start.
@@ -368,7 +387,7 @@ impl Engine {
 
     /// Returns the current term of this node.
     pub(crate) fn term(&self) -> u64 {
-        self.view.seen().vote.leader_id.term
+        self.view.term()
     }
 
     /// Returns whether this node has neither log entries nor a snapshot. The check reads the log,
@@ -387,12 +406,7 @@ impl Engine {
         let mut view = self.view.clone();
         loop {
             update(&self.members_stamp, view.membership_ids());
-            status.send_if_modified(|status| {
-                let next = view.status(status);
-                let changed = *status != next;
-                *status = next;
-                changed
-            });
+            status.send_if_modified(|status| view.update(status));
             let summary = StatusSummary::from(&*status.borrow());
             update(&self.summary, summary);
             if let Err(fatal) = view.changed().await {
@@ -405,6 +419,7 @@ impl Engine {
     /// fails at its next block, and changes nothing on disk from now on. Returns `false` after a
     /// panic.
     pub(crate) async fn stop(&self) -> bool {
+        self.close_queue();
         let is_sound = self.log_scope.wrap(self.raft.try_shutdown()).await.is_ok();
         if !is_sound {
             tracing::error!(

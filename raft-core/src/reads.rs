@@ -120,9 +120,9 @@ impl Reads {
             })
         };
         let stopped = {
-            let mut status = status.clone();
+            let mut summary = engine.summary();
             // An error means that the sender is gone, because the node has stopped.
-            async move { drop(status.wait_for(|status| status.role == Role::Stopped).await) }
+            async move { drop(summary.wait_for(|summary| summary.role == Role::Stopped).await) }
         };
         Reads {
             us: config.node_id,
@@ -145,13 +145,32 @@ impl Reads {
         level: ReadLevel,
         deadline: Instant,
     ) -> Result<Position, ReadError> {
-        if self.engine.observer().fence.is_up() {
+        if self.engine.guards().fence.is_up() {
             return Err(ReadError::Fenced);
         }
+
+        if matches!(level, ReadLevel::AtLeast(_)) {
+            self.note_reader();
+        } else {
+            // A first read of the other levels asks the leader anyway.
+            self.engine.note_reader();
+        }
+
         match level {
             ReadLevel::AtLeast(position) => self.wait_applied(position, deadline).await,
             ReadLevel::Stale { max_age } => self.stale(max_age, deadline).await,
             _ => self.linearizable(deadline).await,
+        }
+    }
+
+    /// Makes leaders announce commits to this node promptly from now on. They learn that from its
+    /// next reply to entries, or from a request for a read index.
+    pub(crate) fn note_reader(&self) {
+        if self.engine.note_reader() && self.engine.leader().is_some_and(|id| id != self.us) {
+            let remote = self.remote.clone();
+            self.tasks.spawn(async move {
+                remote.join().await;
+            });
         }
     }
 
@@ -164,7 +183,8 @@ impl Reads {
         }
     }
 
-    async fn linearizable(&self, deadline: Instant) -> Result<Position, ReadError> {
+    /// The engine calls this directly for reads that say nothing about the application.
+    pub(crate) async fn linearizable(&self, deadline: Instant) -> Result<Position, ReadError> {
         if PlantedBug::RestoredLeader.is_planted() && self.engine.may_have_led() {
             return Ok(self.applied());
         }

@@ -11,7 +11,7 @@ impl Engine {
     /// Takes a step of the audit (`apply/audit.rs`), as the leader.
     pub(crate) fn audit(&self) {
         let history = &self.progress.history;
-        let fence = &self.observer.fence;
+        let fence = &self.guards.fence;
         self.progress.audit.step(self.view.us(), self.term(), &self.members(), history, fence);
     }
 
@@ -28,6 +28,17 @@ impl Engine {
     /// Returns whether a snapshot by a build of this version would end a rollback.
     pub(crate) fn is_rollback_open(&self, version: u32) -> bool {
         self.progress.is_rollback_open(version, self.offers.newest().as_ref())
+    }
+
+    /// Records that the application reads or watches this node's state. Returns `true` if the leader
+    /// may be holding back news of a commit, because nobody has done so before.
+    pub(crate) fn note_reader(&self) -> bool {
+        let has_readers = &self.progress.has_readers;
+        if has_readers.load(Ordering::Relaxed) || has_readers.swap(true, Ordering::Relaxed) {
+            return false;
+        }
+        let logged = self.log.store().state().last.map(|last| last.index);
+        logged > self.progress.applied.borrow().map(|last| last.index)
     }
 
     /// Returns whether the log lacks entries that it once had.

@@ -109,11 +109,9 @@ impl Engine {
     }
 
     fn try_stamp(&self) -> Result<u64, NotLeading> {
-        let seen = self.view.seen();
-        if !seen.leads {
-            return Err(NotLeading::NotLeader(seen.leader));
-        }
-        let term = seen.vote.leader_id.term;
+        let Some(term) = self.view.term_as_leader() else {
+            return Err(NotLeading::NotLeader(self.leader()));
+        };
         let now = self.clock.in_term(term, self.progress.log_time());
         let now = now.or_else(|| self.set_clock(term, true));
         let applied_ms = self.progress.log_time();
@@ -231,15 +229,12 @@ impl Engine {
     /// Keeps `serving.rs` up to date until the node has stopped.
     pub(crate) async fn watch_serving(self) {
         let applied = || self.progress.applied.borrow().map(|last| last.index);
-        let observer = &self.observer;
         loop {
             let logged_before = self.log.store().state().last.map(|last| last.index);
             let applied_before = applied();
             sleep(LOOK_INTERVAL).await;
             let is_stuck = applied_before < logged_before && applied() == applied_before;
-            let refuses = observer.is_held.load(Ordering::Relaxed)
-                || observer.low_disk.refuses()
-                || observer.fence.is_up();
+            let refuses = self.guards.refuse_commands() || self.observer.low_disk.refuses();
             if let Some(term) = self.led_term().filter(|_| !is_stuck && !refuses)
                 && let Some(now_ms) = self.clock.in_term(term, self.progress.log_time())
             {
