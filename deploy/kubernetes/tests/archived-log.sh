@@ -56,7 +56,7 @@ return_to() {
 has_first_writes() { head -n "$1" written | cut -d ' ' -f 1,2 | diff - restored; }
 
 case_any_position() {
-  local round first count lost place position
+  local round first count lost place position process
   echo "SEED=$SEED"
   RANDOM=$SEED
   numbers certs init
@@ -80,8 +80,10 @@ case_any_position() {
 
   echo "All volumes are lost, late in a period."
   eventually note_leader
-  eventually says 'unarchived_seconds.* [89]$' ask "$(<leader)" metrics
-  crash writer node-{1,2,3}
+  eventually says 'unarchived_seconds.* [78]$' ask "$(<leader)" metrics
+  cat writer.pid node-{1,2,3}.pid >all
+  xargs kill -KILL <all
+  while read -r process; do eventually test ! -e "/proc/$process"; done <all
   rm -r node-{1,2,3}
   says '^1$' grep -c 'any moment' <(numbers backups "$url")
   numbers backups "$url" --try-restore --identity backup.key
@@ -185,4 +187,17 @@ case_locked_bucket_with_outage() {
   buy carol
   first=$(seats backups "$url" --json | jq --slurp --raw-output 'first.file')
   eventually says '\["alice","bob","carol"\]' seats dump --backup "$first" --latest
+}
+
+case_full_directory() {
+  mkdir small
+  mount -t tmpfs -o size=20m none small
+  serve --backup-dir small --backup-every 1m --backup-log-every 1s
+  eventually seats backups small
+  head -c 19M /dev/zero >small/ballast
+  buy alice
+  eventually says 'backup-log: .* must keep' seats status
+  rm small/ballast
+  eventually says '^0$' metric 'raft_task_failing{task="backup-log"}'
+  says '\["alice"\]' seats dump --backup small --latest
 }

@@ -4,8 +4,8 @@
 //! Uploads and encrypted files are kept by `archive.rs`, which has only their names.
 //! `log_archive.rs` adds pieces of the log between them, which form the chains of `history.rs`.
 //!
-//! To restore a moment, `shelf.rs` chooses a backup, and `rewind.rs` joins it with its pieces into an
-//! ordinary backup. `trial.rs` loads one into a temporary node.
+//! To restore a moment, `shelf.rs` chooses a backup, and `rewind.rs` joins it with its pieces into
+//! an ordinary backup. `trial.rs` loads one into a temporary node.
 
 #[cfg(feature = "s3")]
 mod answer;

@@ -48,7 +48,7 @@ impl FailureReporter {
     pub(super) fn record(&mut self, outcome: Result<(), PresenceError>) -> Result<(), StoreError> {
         let error = match outcome {
             Ok(()) => {
-                // The loops of follower and leader share the name, so each ends only its own failure.
+                // Two loops share the name, so each ends only its own failure.
                 if self.since.take().is_some() && self.errors.clear(TASK) {
                     tracing::info!(target: LOG, "presence updates work again");
                 }

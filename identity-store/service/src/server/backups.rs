@@ -24,7 +24,7 @@ pub(super) fn plan(config: &ManagerConfig, exposure: &Exposure) -> Result<Backup
 pub(super) async fn run(plan: BackupPlan, node: Node) {
     let report = move |notice: Notice<'_>| match notice {
         Notice::TaskFailed { task, error } => {
-            tracing::error!(target: LOG, task, error, "the backups have a problem; see `status`");
+            tracing::error!(target: LOG, task, error, "backups have a problem; see `status`");
         }
         Notice::Made { path, last } => {
             tracing::info!(target: LOG, path = %path.display(), %last, "a backup was made");

@@ -153,7 +153,7 @@ async fn make_backups(replica: Arc<Replica>) {
 fn report_backup(notice: Notice<'_>) {
     match notice {
         Notice::TaskFailed { task, error } => {
-            tracing::error!(target: TARGET, task, error, "the backups have a problem; see `status`");
+            tracing::error!(target: TARGET, task, error, "backups have a problem; see `status`");
         }
         Notice::Made { path, last } => {
             tracing::info!(target: TARGET, ?path, %last, "made a backup")

@@ -9,13 +9,13 @@ use std::path::PathBuf;
 use std::sync::MutexGuard;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use futures_util::future::try_join_all;
 use raft_core::Node;
 use raft_core::command::support::program_checksum;
 use raft_core::membership::Role;
 use raft_core::offline::contents::BackupOrigin;
-use raft_core_disk::Replacement;
+use raft_core_disk::{Disk as _, RealDisk, Replacement};
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -24,7 +24,7 @@ use crate::backup::findings::{Findings, OF_BUCKET, OF_DIRECTORY, Requests, Share
 use crate::backup::history::History;
 use crate::backup::inventory::{BackupName, Inventory, lineage_mark, marks};
 use crate::backup::location::{backups_beside, is_backup};
-use crate::backup::piece::{self, base_mark, is_surplus};
+use crate::backup::piece::{self, PieceName, base_mark, is_surplus};
 use crate::backup::schedule::{BackupSchedule, Notice, RETRY_PAUSE, begin};
 use crate::backup::store::{Store, is_url};
 use crate::clock::{stamp, unix_ms};
@@ -40,6 +40,9 @@ const PROBLEM_PAUSE: Duration = Duration::from_mins(10);
 
 /// Number of pieces that are deleted at once. A day can have thousands.
 const DELETIONS: usize = 8;
+
+/// Space that pieces leave on a large disk: twice that below which a node refuses writes.
+const SPARE_BYTES: u64 = 2 << 30;
 
 pub(super) type Report<'a> = &'a (dyn Fn(Notice<'_>) + Send + Sync);
 
@@ -161,6 +164,7 @@ impl Archive {
         let store = Store::open(&self.schedule.directory)?;
         let _lock = store.lock(".lock")?;
         let inventory = Inventory(store.list().await?);
+        self.findings().largest_bytes = inventory.0.values().copied().max().unwrap_or(0);
         let has_lost_encryption = self.has_lost_encryption(&inventory);
         self.findings().has_lost_encryption = has_lost_encryption;
         self.findings().has_backups = Some(Ok(inventory.0.keys().any(|it| is_backup(it.as_ref()))));
@@ -216,15 +220,32 @@ impl Archive {
     /// or has another build or other recipients. Two builds that share a directory would take
     /// turns for ever, so the caller lets each make only one such backup in a term.
     fn lacks_base(&self, inventory: &Inventory, node: &Node, checks_author: bool) -> bool {
-        if self.log_every.is_none() || !self.is_in_charge(node) {
+        if self.log_every.is_none() || !self.is_in_charge(node) || self.check_room().is_err() {
             return false;
         }
         let history = History::within(inventory, inventory.history_of(&marks(node)).unwrap_or(""));
         let (Some(newest), Some(chain)) = (history.backups.last(), history.chains().pop()) else {
             return true;
         };
-        let is_own = inventory.0.contains_key(&base_mark(newest, &self.author()));
+        let is_own = self.is_author(inventory, newest);
         node.applied_bytes_after(chain.last).is_none() || (checks_author && !is_own)
+    }
+
+    /// Fails if a directory has no room for pieces. It may share its disk with the data, and only a
+    /// further backup lets retention free any space. Blocks.
+    pub(super) fn check_room(&self) -> Result<()> {
+        let Ok(space) = RealDisk.space(&self.schedule.directory) else { return Ok(()) };
+        let needed = SPARE_BYTES.min(space.total_bytes / 10) + 2 * self.findings().largest_bytes;
+        ensure!(
+            self.is_bucket() || space.free_bytes >= needed,
+            "its disk must keep {needed} bytes free; enlarge it, or lower --backup-keep"
+        );
+        Ok(())
+    }
+
+    /// Returns whether a backup was made with the build and the recipients of this node.
+    pub(super) fn is_author(&self, inventory: &Inventory, backup: &BackupName) -> bool {
+        inventory.0.contains_key(&base_mark(backup, &self.author()))
     }
 
     fn author(&self) -> String {
@@ -244,8 +265,10 @@ impl Archive {
         // The plain schedule of a directory has no folder for its history.
         let loose = backups_beside(&self.schedule.directory.join("any"));
         let loose = loose.iter().filter_map(|it| Some(BackupOrigin::of(it).ok()?.time_unix_ms()));
+        let pieces = inventory.0.keys().filter_map(|it| PieceName::parse(it));
+        let pieces = pieces.filter(|it| !it.is_encrypted).map(|it| it.time_unix_ms);
         self.recipients.is_empty()
-            || loose.chain(newest(false)).any(|it| it / 1000 > encrypted / 1000)
+            || loose.chain(pieces).chain(newest(false)).any(|it| it / 1000 > encrypted / 1000)
     }
 
     fn note_pruning(&self, node: &Node, mut pruned: Result<()>, report: Report<'_>) {

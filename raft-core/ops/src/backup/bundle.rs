@@ -33,19 +33,24 @@ pub async fn pack(source: &Path, moment: Moment, file: &Path) -> Result<()> {
     let base = base.or(bases.last()).context("there is no backup")?;
     source::doubt(&history.path(base), false).await.iter().for_each(|it| warning(it));
 
-    let mut names = vec![base.to_string()];
     let mut last = base.last;
+    let mut last_unix_ms = base.time_unix_ms;
     for piece in history.pieces_after(base.last) {
-        names.push(piece.to_string());
         last = piece.last;
-        if !moment.includes(last.index, piece.time_unix_ms) {
+        last_unix_ms = piece.time_unix_ms;
+        if !moment.includes(last.index, last_unix_ms) {
             break;
         }
     }
     // The reader of the bundle cannot see what lies beyond a gap.
-    if moment == Moment::Latest {
+    if moment.includes(last.index.saturating_add(1), last_unix_ms) {
         check_no_gap(last, history.end())?;
     }
+
+    // Pieces that overlap come along, since one may have to stand in for another.
+    let pieces = history.pieces.iter().filter(|it| it.last > base.last && it.after < last);
+    let mut names = vec![base.to_string()];
+    names.extend(pieces.map(ToString::to_string));
 
     let mut bundle = NamedTempFile::new_in(file.with_file_name("."))?;
     bundle.write_all(BUNDLE_MAGIC)?;

@@ -28,6 +28,8 @@ pub(super) struct Findings {
     pub(super) has_backups: Option<Result<bool, String>>,
     /// Time of the newest backup of this history.
     pub(super) newest_unix_ms: Option<u64>,
+    /// Size of the largest file in the location.
+    pub(super) largest_bytes: u64,
     /// Since when this node has been missing a current backup.
     pub(super) due_since: Option<Instant>,
     /// Since when the present round has been running.

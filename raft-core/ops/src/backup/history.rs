@@ -34,7 +34,7 @@ pub(crate) struct Chain {
 }
 
 impl History {
-    /// Sorts paths into the histories that have a backup.
+    /// Sorts paths into their histories. One whose first upload is not complete has no backup.
     pub(crate) fn group(paths: impl IntoIterator<Item: AsRef<str>>) -> Vec<History> {
         let mut all = BTreeMap::<_, History>::new();
         for path in paths {
@@ -48,7 +48,6 @@ impl History {
             }
         }
 
-        all.retain(|_, history| !history.backups.is_empty());
         let sorted = all.into_iter().map(|((parent, id), mut history)| {
             history.backups.sort();
             history.pieces.sort_by_key(|it| (it.after.index, Reverse(it.last.index)));
@@ -57,7 +56,7 @@ impl History {
         sorted.collect()
     }
 
-    /// Returns a history of a node's own location. It is empty if it has no backup.
+    /// Returns a history of a node's own location. It is empty if it has no files.
     pub(crate) fn within(inventory: &Inventory, id: &str) -> History {
         let names = inventory.0.iter().filter(|(_, size)| **size > 0).map(|(name, _)| name);
         let mut all = History::group(names).into_iter();

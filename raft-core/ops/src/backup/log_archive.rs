@@ -37,6 +37,9 @@ const SLOWEST_RATE: u64 = 30_000;
 /// Pause before the first retry. It doubles, because each retry lists the store.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
+/// Age at which a listing is repeated, so that files which have vanished are noticed.
+const LISTING_LIFE: Duration = Duration::from_mins(10);
+
 /// What makes the last listing outdated when it changes.
 #[derive(PartialEq)]
 struct Circumstances {
@@ -94,7 +97,7 @@ impl LogArchive<'_> {
         }
     }
 
-    /// Lists the store, and stores pieces until the circumstances change.
+    /// Lists the store, and stores pieces until that listing is outdated.
     async fn follow(&self) -> Result<()> {
         let before = self.circumstances();
         if before.is_in_charge {
@@ -105,7 +108,17 @@ impl LogArchive<'_> {
         }
 
         let store = Store::open(&self.archive.schedule.directory)?;
-        let mut cursor = self.find_end(&Inventory(store.list().await?));
+        let inventory = Inventory(store.list().await?);
+        let listed = Instant::now();
+        let id = inventory.history_of(&marks(self.node)).unwrap_or_default();
+        let history = History::within(&inventory, id);
+        // A follower with other recipients, or with none, must not add to the leader's chain.
+        let is_author =
+            history.backups.last().is_some_and(|it| self.archive.is_author(&inventory, it));
+        drop(inventory);
+
+        let mut cursor =
+            if before.is_in_charge || is_author { self.find_end(&history) } else { None };
         if cursor.is_none() && before.is_in_charge {
             self.archive.shared.wake.notify_one();
         }
@@ -113,13 +126,21 @@ impl LogArchive<'_> {
         let mut due = Instant::now();
         loop {
             if cursor.is_none() && before.is_in_charge {
-                cursor = self.after_begun_backup();
+                cursor = self.after_begun_backup(&history);
+                // Another node may have stored the backup.
+                if cursor.is_none() && listed.elapsed() > self.archive.retry_pause() {
+                    return self.archive.check_room();
+                }
             }
             if let Some(cursor) = &mut cursor {
                 let waiting = self.node.applied_bytes_after(cursor.last);
                 if Instant::now() >= due || waiting.is_none_or(|bytes| bytes >= PIECE_BYTES) {
                     due = Instant::now() + self.every;
                     self.catch_up(&store, cursor).await?;
+                    // Just after a piece, a long listing delays the next one least.
+                    if listed.elapsed() > LISTING_LIFE {
+                        return Ok(());
+                    }
                 }
             }
             if !before.is_in_charge {
@@ -135,17 +156,22 @@ impl LogArchive<'_> {
     }
 
     /// Returns the end of the first chain that this node's log continues, which also fills gaps.
-    fn find_end(&self, inventory: &Inventory) -> Option<Cursor> {
-        let history = History::within(inventory, inventory.history_of(&marks(self.node))?);
+    fn find_end(&self, history: &History) -> Option<Cursor> {
         let chains = history.chains();
         let end = *chains.iter().find(|it| self.node.applied_bytes_after(it.last).is_some())?;
-        Some(Cursor { history: history.id, last: end.last, time_unix_ms: end.last_unix_ms, chains })
+        Some(Cursor {
+            history: history.id.clone(),
+            last: end.last,
+            time_unix_ms: end.last_unix_ms,
+            chains,
+        })
     }
 
     /// The upload of a large backup may outlast the kept log, so its pieces do not wait for it.
-    fn after_begun_backup(&self) -> Option<Cursor> {
+    fn after_begun_backup(&self, listed: &History) -> Option<Cursor> {
         let BackupName { history, last, time_unix_ms, .. } =
             self.archive.findings().begun.clone()?;
+        let last = listed.pieces_after(last).last().map_or(last, |it| it.last);
         self.node.applied_bytes_after(last)?;
         Some(Cursor { history, last, time_unix_ms, chains: Vec::new() })
     }
@@ -178,6 +204,7 @@ impl LogArchive<'_> {
     async fn store_piece(&self, store: &Store, cursor: &mut Cursor) -> Result<()> {
         // Its entries are right, but its replies would make a correct replay look wrong.
         ensure!(!self.node.is_fenced(), ReadError::Fenced);
+        self.archive.check_room()?;
         let (piece, time_unix_ms) = self.node.begin_piece(cursor.last, PIECE_BYTES).await?;
         let recipients = self.archive.recipients.clone();
         let name = PieceName {

@@ -151,10 +151,10 @@ impl Rewind<'_> {
         let reached = join.reached();
         let Reached { last, time_unix_ms, next } = reached;
         let is_at_time = self.moment == Moment::Until(Point::Time(time_unix_ms));
-        if !join.is_complete() && !is_at_time {
+        if !join.is_complete() {
             check_no_gap(last, end)?;
             ensure!(
-                self.moment == Moment::Latest,
+                self.moment == Moment::Latest || is_at_time,
                 "the archived log does not reach {}: its last command is from {}. {}",
                 flag(self.moment),
                 stamp(time_unix_ms),

@@ -96,16 +96,24 @@ impl Shelf {
             );
         }
 
-        let has_begun = |history: &History| history.backups.iter().any(|it| precedes(it, moment));
+        // The latest state is never that of an older history, even if the newest has no backup.
+        let has_begun = |history: &History| {
+            moment == Moment::Latest || history.backups.iter().any(|it| precedes(it, moment))
+        };
         let newest = all.iter().max_by_key(|it| (has_begun(it), it.end_unix_ms(), it.end()));
         let id = newest.map(|it| it.id.clone());
         // Each node's directory may have a copy of that history.
         all.retain(|it| Some(&it.id) == id.as_ref());
-        all.into_iter().max_by_key(|it| (has_begun(it), it.end())).with_context(|| {
-            format!(
-                "no backup of a history was found in {location}; check the path, or name a file"
-            )
-        })
+        let reach = |history: &History| history.chains().last().map(|it| it.last);
+        let Some(best) = all.into_iter().max_by_key(|it| (has_begun(it), reach(it))) else {
+            bail!("no backup of a history was found in {location}; check the path, or name a file");
+        };
+        ensure!(
+            !best.backups.is_empty(),
+            "{} has pieces of the log, but no backup. To use an older history, name its folder",
+            best.path(&best.id).display()
+        );
+        Ok(best)
     }
 }
 

@@ -109,7 +109,11 @@ fn print_chains(histories: &[History]) {
     for history in histories {
         let folder = history.path(&history.id);
         let chains = history.chains();
-        for chain in &chains {
+        if chains.is_empty() {
+            warning(&format!("{} has pieces of the log, but no backup.", folder.display()));
+        }
+        // A backup without pieces has only its own moment, and its own row.
+        for chain in chains.iter().filter(|it| it.first != it.last) {
             line(&format!(
                 "log      any moment from {} ({}) to {} ({})  {}",
                 stamp(chain.first_unix_ms),

@@ -33,6 +33,9 @@ pub struct TrialFlags {
     /// Let --try-restore fail if the backup is older than this, such as 26h.
     #[arg(long, value_name = "BACKUP_AGE", requires = TRY_RESTORE, value_parser = age)]
     max_age: Option<Duration>,
+    /// Let --try-restore fail if the last archived command is older than this, such as 2h.
+    #[arg(long, value_name = "BACKUP_AGE", requires = TRY_RESTORE, value_parser = age)]
+    max_log_age: Option<Duration>,
     #[command(flatten)]
     moment: MomentFlags,
 }
@@ -73,15 +76,19 @@ impl TrialFlags {
         }
         ensure!(backup.content.is_data(), "{backup} restores, but has no data of this service");
 
-        // An idle service has no recent command, so the age is that of the full backup.
         let name = rewound.base.to_str().and_then(BackupName::parse);
         let made = name.map_or(backup.summary.time_unix_ms, |it| it.time_unix_ms);
-        ensure!(
-            self.max_age
-                .is_none_or(|limit| Duration::from_millis(unix_ms().abs_diff(made)) <= limit),
-            "{backup} restores, but was made at {}, which is outside --max-age; check `status`",
-            stamp(made)
-        );
+        let logged = rewound.reached.map_or(made, |it| it.time_unix_ms);
+        for (flag, limit, time) in
+            [("--max-age", self.max_age, made), ("--max-log-age", self.max_log_age, logged)]
+        {
+            let age = Duration::from_millis(unix_ms().abs_diff(time));
+            ensure!(
+                limit.is_none_or(|limit| age <= limit),
+                "{backup} restores, but {} is outside {flag}; check `status`",
+                stamp(time)
+            );
+        }
 
         let mut json = describe(&backup.file, &backup.summary);
         json["content"] = backup.content.to_string().into();

@@ -53,7 +53,8 @@ fn a_restore_reaches_its_moment_or_names_the_last_one_that_it_can() {
         let holds = |count: u32| format!(" {count} {}", site.either("account", "command"));
         let time = &site.objects(&format!("{TRY} --until {bob}"))[0]["time_unix_ms"];
         site.ends("backups b", 0, "any moment from");
-        site.ends(TRY, 0, &holds(3));
+        site.ends(&format!("{TRY} --max-log-age 1h"), 0, &holds(3));
+        site.ends(&format!("{TRY} --max-log-age 1ms"), 1, "outside --max-log-age");
         site.ends(&format!("{TRY} --until {time}"), 0, &holds(2));
         site.ends(&format!("{TRY} --before 2999-01-01T00:00Z"), 1, "does not reach");
         site.ends(&format!("{TRY} --before 2027-01-01T00:00"), 2, "needs a zone");
@@ -88,10 +89,16 @@ fn a_restore_reaches_its_moment_or_names_the_last_one_that_it_can() {
 
         // The history after this step back is shorter, and still the right one.
         site.ends(&restore(0, &format!("b {advice}")), 0, &format!("The state ends at {alice}"));
-        let _node = serve(site, &format!("--backup-recipients {PUBLIC}"));
+        let node = serve(site, &format!("--backup-recipients {PUBLIC}"));
         write(site, "dave");
         let said = site.ends(&restore(2, "b --latest"), 0, site.either("2 accounts", "1 command"));
         assert!(!said.contains("warning"), "{said}");
+
+        // Without its backup, that history must not give way to the abandoned one.
+        drop(node);
+        let newest = site.objects("backups b").pop().unwrap();
+        fs::remove_file(site.path(newest["file"].as_str().unwrap())).unwrap();
+        site.ends(TRY, 1, "has pieces of the log, but no backup");
     });
 }
 
