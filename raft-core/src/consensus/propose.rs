@@ -80,6 +80,11 @@ impl Engine {
         Ok(Submitted { term, reply })
     }
 
+    /// Notes that this many commands were just submitted together, so they need no gathering.
+    pub(crate) fn end_batch(&self, commands: usize) {
+        self.queue.end_batch(commands);
+    }
+
     /// Passes the submitted commands to openraft (`rounds.rs`), until the node has stopped.
     pub(crate) fn run_rounds(self) -> impl Future<Output = ()> {
         let guard = CloseOnDrop(self);

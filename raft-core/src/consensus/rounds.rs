@@ -6,6 +6,7 @@
 //! - A proposal that finds no round under way waits for no timer.
 //! - Others wait for the end of that round, but only until it is [`HOLD`] old. Distant members and
 //!   slow disks therefore still get several rounds at once.
+//! - Where that wait gathers next to nothing, it is left out.
 //! - Proposals leave in the order of their arrival.
 
 #[cfg(test)]
@@ -14,6 +15,7 @@ mod tests;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep_until};
 
@@ -28,6 +30,13 @@ const FULL_PROPOSALS: usize = 256;
 /// The same for their size.
 const FULL_BYTES: usize = 256 << 10;
 
+/// Number of proposals below which a whole [`HOLD`] was not worth its time, as with a few callers
+/// and distant members.
+const FEW_PROPOSALS: usize = 4;
+
+/// Number of rounds that do not wait after that.
+const UNHELD_ROUNDS: usize = 32;
+
 /// Maximum number of turns that other tasks get to add to a round.
 const YIELDS: usize = 4;
 
@@ -41,23 +50,28 @@ pub(super) struct Queue<T> {
 struct Waiting<T> {
     proposals: Vec<T>,
     bytes: usize,
+    /// Whether a caller has gathered some of them already.
+    has_batch: bool,
     is_closed: bool,
 }
 
 impl<T> Waiting<T> {
     fn is_full(&self) -> bool {
-        self.proposals.len() >= FULL_PROPOSALS || self.bytes >= FULL_BYTES
+        self.has_batch || self.proposals.len() >= FULL_PROPOSALS || self.bytes >= FULL_BYTES
     }
 
     fn take(&mut self) -> Vec<T> {
         self.bytes = 0;
-        std::mem::take(&mut self.proposals)
+        self.has_batch = false;
+        let next = Vec::with_capacity(self.proposals.len().min(FULL_PROPOSALS));
+        std::mem::replace(&mut self.proposals, next)
     }
 }
 
 impl<T> Queue<T> {
     pub(super) fn new() -> Queue<T> {
-        let waiting = Waiting { proposals: Vec::new(), bytes: 0, is_closed: false };
+        let waiting =
+            Waiting { proposals: Vec::new(), bytes: 0, has_batch: false, is_closed: false };
         Queue { waiting: Mutex::new(waiting), grown: Notify::new() }
     }
 
@@ -79,6 +93,17 @@ impl<T> Queue<T> {
             self.grown.notify_one();
         }
         true
+    }
+
+    /// Lets the queued proposals leave at once, if a caller has added enough of them together.
+    pub(super) fn end_batch(&self, proposals: usize) {
+        if proposals < FEW_PROPOSALS {
+            return;
+        }
+        let mut waiting = self.lock();
+        waiting.has_batch = !waiting.proposals.is_empty();
+        drop(waiting);
+        self.grown.notify_one();
     }
 
     /// Refuses further proposals, and returns those that have not left.
@@ -112,6 +137,8 @@ pub(super) type UnderWay = oneshot::Sender<()>;
 pub(super) struct Rounds<'q, T> {
     queue: &'q Queue<T>,
     last: Option<LastRound>,
+    /// Number of further rounds that do not wait for the one before.
+    unheld: usize,
 }
 
 struct LastRound {
@@ -122,7 +149,7 @@ struct LastRound {
 
 impl<'q, T> Rounds<'q, T> {
     pub(super) fn of(queue: &'q Queue<T>) -> Rounds<'q, T> {
-        Rounds { queue, last: None }
+        Rounds { queue, last: None, unheld: 0 }
     }
 
     /// Waits until a round is due. Its proposals stay in the queue until then, so none is lost if
@@ -132,14 +159,19 @@ impl<'q, T> Rounds<'q, T> {
             self.queue.grown.notified().await;
         }
 
-        let mut callers = 0;
-        if let Some(last) = self.last.take() {
-            callers = last.proposals;
-            self.wait_for(last).await;
+        let mut is_alone = self.queue.len() == 1;
+        if let Some(mut last) = self.last.take() {
+            let has_ended = last.ended.try_recv() != Err(TryRecvError::Empty);
+            is_alone &= has_ended && last.proposals == 1;
+            if self.unheld > 0 {
+                self.unheld -= 1;
+            } else if !has_ended {
+                self.wait_for(last).await;
+            }
         }
 
         // Those who were just answered are about to propose again.
-        if callers > 1 || self.queue.len() > 1 {
+        if !is_alone {
             self.gather().await;
         }
 
@@ -150,14 +182,19 @@ impl<'q, T> Rounds<'q, T> {
     }
 
     /// Waits until the last round has ended or is old, or until the next one is full.
-    async fn wait_for(&self, mut last: LastRound) {
+    async fn wait_for(&mut self, mut last: LastRound) {
         let deadline = last.began + HOLD;
         while !self.queue.is_full() && Instant::now() < deadline {
             tokio::select! {
                 biased;
                 _ = &mut last.ended => return,
                 () = self.queue.grown.notified() => {}
-                () = sleep_until(deadline) => return,
+                () = sleep_until(deadline) => {
+                    if self.queue.len() < FEW_PROPOSALS {
+                        self.unheld = UNHELD_ROUNDS;
+                    }
+                    return;
+                }
             }
         }
     }

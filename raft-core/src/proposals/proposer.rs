@@ -115,6 +115,7 @@ impl Proposer {
         for command in commands {
             pending.push(self.submit(command, stamp, None).await);
         }
+        self.engine.end_batch(pending.len());
         pending
     }
 

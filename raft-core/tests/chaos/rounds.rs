@@ -36,6 +36,8 @@ async fn three() -> Three {
     let cluster = Cluster::of(3).log(LogKind::Simulated).start(move |id, _| stored.open(id)).await;
     let leader_id = cluster.leader().await;
     let leader = cluster.node(leader_id);
+    // The cluster's own first entries are done by then, so that no round has waited in vain.
+    sleep(Duration::from_secs(10)).await;
     leader.propose(Bytes::from("first"), TIMEOUT).await.unwrap();
     sleep(Duration::from_secs(10)).await;
     Three { cluster, ledgers, leader_id, leader, follower_id: leader_id % 3 + 1 }

@@ -74,5 +74,7 @@ pub(crate) fn read_cached(
         return Ok(Some(Vec::new()));
     }
     let mut found = ReadResult::new(from, max_bytes);
+    // Each round is read once for each follower and once to apply it, and few are larger than this.
+    found.records.reserve((to - from).min(256) as usize);
     Ok(found.push_cached(state, to).then_some(found.records))
 }

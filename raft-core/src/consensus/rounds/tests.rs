@@ -43,13 +43,41 @@ async fn a_slow_round_holds_the_next_only_briefly_and_an_old_one_not_at_all() {
     let queue = Queue::new();
     let (mut rounds, _first) = busy(&queue);
     let began = Instant::now();
-    assert!(queue.push(1, 1));
+    assert!((0..FEW_PROPOSALS).all(|number| queue.push(number, 1)));
     let _second = rounds.next().await;
     assert!((HOLD..=HOLD * 2).contains(&began.elapsed()));
 
     tokio::time::advance(HOLD).await;
     assert!(queue.push(2, 1));
-    assert_eq!(rounds.next().now_or_never().unwrap().0, [2]);
+    let began = Instant::now();
+    assert_eq!(rounds.next().await.0, [2]);
+    assert_eq!(began.elapsed(), Duration::ZERO);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_that_gathers_little_is_only_tried_now_and_then() {
+    let queue = Queue::new();
+    let (mut rounds, first) = busy(&queue);
+    let mut under_way = vec![first];
+    for number in 0..=UNHELD_ROUNDS + 1 {
+        let began = Instant::now();
+        assert!(queue.push(number, 1));
+        under_way.push(rounds.next().await.1);
+        assert_eq!(began.elapsed().is_zero(), (1..=UNHELD_ROUNDS).contains(&number));
+    }
+    drop(under_way);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_waits_for_nothing() {
+    let queue = Queue::new();
+    let (mut rounds, _under_way) = busy(&queue);
+    let mut next = pin!(rounds.next());
+    assert!((0..FEW_PROPOSALS).all(|number| queue.push(number, 1)));
+    assert!(poll!(&mut next).is_pending());
+
+    queue.end_batch(FEW_PROPOSALS);
+    assert_eq!(next.now_or_never().unwrap().0.len(), FEW_PROPOSALS);
 }
 
 #[tokio::test(start_paused = true)]
