@@ -56,7 +56,8 @@ stage_tool_tests() {
   need strace strace
   need exiftool libimage-exiftool-perl
   need faketime faketime
-  cargo build --locked --example seats
+  need valgrind valgrind
+  cargo build --locked --example seats --example kv_service
   run_ignored tool-tests
 }
 

@@ -24,6 +24,7 @@ struct Service {
     members: String,
     processes: Vec<Option<Member>>,
     names: AtomicU64,
+    under_valgrind: bool,
 }
 
 struct Member {
@@ -42,7 +43,13 @@ impl Service {
         let members: Vec<String> = (1..=3).map(|id| format!("{id}={}", free_address())).collect();
         let directory = tempfile::tempdir().unwrap();
         let (members, names) = (members.join(","), AtomicU64::new(0));
-        Service { directory, members, processes: vec![None, None, None], names }
+        Service {
+            directory,
+            members,
+            processes: vec![None, None, None],
+            names,
+            under_valgrind: false,
+        }
     }
 
     /// Starts the process of a member and waits until it serves requests.
@@ -64,6 +71,10 @@ impl Service {
     /// Starts the process of a member.
     fn spawn(&self, id: usize, flags: &[&str]) -> Process {
         let mut command = clean_command(program::path("kv_service"));
+        if self.under_valgrind {
+            command = clean_command("valgrind");
+            command.args(["--quiet", "--tool=none"]).arg(program::path("kv_service"));
+        }
         command
             .args(["--id", &id.to_string(), "--members", &self.members, "--plaintext"])
             .args(["--http", "127.0.0.1:0", "--snapshot-after", SNAPSHOT_AFTER, "--data"])
@@ -313,4 +324,15 @@ fn a_member_whose_disk_is_full_starts_and_serves() {
     let is_accepted = || service.insist(1, "PUT", "/kv/key", "with room").0 == 204;
     wait_until("a write is accepted", PATIENCE, is_accepted);
     service.kill(1);
+}
+
+#[test]
+#[ignore = "needs valgrind: .ci/run tool-tests"]
+fn a_node_runs_under_valgrind() {
+    let mut service = Service::prepare();
+    service.members = format!("1={}", free_address());
+    service.under_valgrind = true;
+    service.run(1);
+    assert_eq!(service.insist(1, "PUT", "/kv/a", "b").0, 201);
+    assert_eq!(service.insist(1, "GET", "/kv/a", "").1, "b");
 }
