@@ -43,6 +43,7 @@ mod log_time;
 mod membership;
 pub(crate) mod outcome;
 pub(crate) mod propose;
+mod queued;
 pub(crate) mod refusal;
 mod replay;
 mod replication;
@@ -151,7 +152,7 @@ pub(crate) struct EngineParts {
 #[derive(Clone)]
 pub(crate) struct Engine {
     raft: Raft,
-    queue: Arc<rounds::Queue<propose::Queued>>,
+    queue: Arc<rounds::Queue<queued::Queued>>,
     log: Log,
     lost: LostEntries,
     inbound: Arc<InboundCalls>,

@@ -8,7 +8,7 @@
 //! - `decisions.rs`: kinds of decisions that are counted.
 //! - `throttle.rs`, `reachability.rs`: limits on repeated events.
 //!
-//! May use `error`, `identity`, `runtime`, `storage`, `types`.
+//! May use `error`, `runtime`, `storage`, `types`.
 
 pub(crate) mod awaited;
 mod decisions;

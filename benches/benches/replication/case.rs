@@ -79,7 +79,7 @@ pub(crate) fn all() -> Vec<Case> {
         cases.extend([1, 64].map(|users| Case { kind, ..Case::of(group, users) }));
     }
 
-    // These take turns with a usual cluster, and a snapshot of one would fall into the other's turn.
+    // These take turns with a usual cluster, and a snapshot would fall into the other's turn.
     let plan = Plan { snapshots: false, ..Plan::default() };
     for users in [256, 1024] {
         let usual = Case::of("commands that are nowhere durable", users);

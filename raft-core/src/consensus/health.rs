@@ -30,7 +30,7 @@ impl Engine {
         self.progress.is_rollback_open(version, self.offers.newest().as_ref())
     }
 
-    /// Records that the application reads or watches this node's state. Returns `true` if the leader
+    /// Records that the application reads or watches the state. Returns `true` if the leader
     /// may be holding back news of a commit, because nobody has done so before.
     pub(crate) fn note_reader(&self) -> bool {
         let has_readers = &self.progress.has_readers;

@@ -2,7 +2,6 @@
 
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::raft::ClientWriteResult;
-use openraft::raft::responder::Responder;
 use raft_core_rpc::reply::Outcome;
 use raft_core_types::applied::Applied;
 use raft_core_types::error::ProposeError;
@@ -15,6 +14,7 @@ use tokio::sync::oneshot::error::TryRecvError;
 use crate::consensus::Engine;
 use crate::consensus::in_flight::Permit;
 use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
+use crate::consensus::queued::Queued;
 use crate::consensus::refusal::NotLeading;
 use crate::consensus::responder::Timed;
 use crate::consensus::rounds::Rounds;
@@ -29,25 +29,6 @@ pub(crate) type ProposalResult = Result<Outcome, NotLeading>;
 pub(crate) struct Submitted {
     term: Option<u64>,
     reply: oneshot::Receiver<ClientWriteResult<TypeConfig>>,
-}
-
-/// A command that waits for its round.
-pub(super) struct Queued {
-    proposal: Proposal,
-    term: Option<u64>,
-    responder: Timed<ClientWriteResult<TypeConfig>>,
-}
-
-impl Queued {
-    /// Tells the caller that the command was not proposed. Dropping it would leave that open.
-    fn refuse(self) {
-        let refusal = ClientWriteError::ForwardToLeader(ForwardToLeader::empty());
-        Responder::<TypeConfig, _>::on_complete(self.responder, Err(refusal));
-    }
-
-    fn into_write(self) -> (Proposal, Option<Timed<ClientWriteResult<TypeConfig>>>) {
-        (self.proposal, Some(self.responder))
-    }
 }
 
 /// Closes the queue however its task ends, even with the runtime.
