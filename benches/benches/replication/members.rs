@@ -74,7 +74,7 @@ impl Members {
                 let leader = leader.clone();
                 let command = (next_number() % MAP_KEYS, "7".repeat(bytes));
                 async move {
-                    leader.propose(command, TIMEOUT).await.expect("the cluster is healthy");
+                    leader.propose(&command, TIMEOUT).await.expect("the cluster is healthy");
                 }
             };
             return at_once(users, rounds, put).await;
