@@ -149,7 +149,7 @@ mod tests {
         let node =
             Config { data_dir: directory.path().into(), low_disk_bytes: 0, ..Config::default() };
         let compactor = Compactor::new(&node, reader, Arc::default(), CancellationToken::new());
-        tokio::spawn(compactor.clone().run());
+        tokio::spawn(compactor.clone().run(TaskErrors::default()));
         sleep(3 * CHECK_INTERVAL).await;
         assert_eq!(compactor.metrics.view_compactions.get(), 0);
 
