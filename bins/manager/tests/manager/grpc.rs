@@ -86,6 +86,7 @@ fn messages(method: &str, good: &RenewRequest) -> Vec<(&'static str, Vec<u8>, u1
         own if own.contains(".TrustService/")
             || own.contains(".ClockService/")
             || own.contains(".BackupService/")
+            || own.contains(".BackupScheduleService/")
             || own.contains(".BackupStreamService/")
             || own.contains(".InspectionService/")
             || own.contains(".UpgradeService/") =>
