@@ -102,6 +102,13 @@ impl History {
         of_backups.chain(self.pieces.iter().map(|it| it.last)).max().unwrap_or_default()
     }
 
+    /// Returns the time up to which the log is known to have been archived. Only the oldest backup
+    /// counts, because later ones are made whether or not that works.
+    pub(crate) fn archived_unix_ms(&self) -> Option<u64> {
+        let of_piece = self.pieces.iter().map(|it| it.time_unix_ms).max();
+        self.backups.first().map(|it| it.time_unix_ms).max(of_piece)
+    }
+
     /// Returns the time of the newest data.
     pub(crate) fn end_unix_ms(&self) -> u64 {
         let of_piece = self.pieces.last().map(|it| it.time_unix_ms);
@@ -133,6 +140,16 @@ mod tests {
     #[test]
     fn a_chain_passes_overlaps_and_ends_at_one_missing_entry() {
         assert_eq!(spans(&names()), [(5, 20), (40, 45)]);
+    }
+
+    #[test]
+    fn a_new_backup_does_not_make_a_dead_archive_look_current() {
+        let archived = |name: &str| {
+            let all = [names(), vec![format!("00000000000000aa/{name}")]].concat();
+            History::group(all)[0].archived_unix_ms().unwrap()
+        };
+        let with_piece = archived("log/20270101T010000Z_T1-I45_T1-I50.piece");
+        assert_eq!(archived("20270101T010000Z-T1-I50.backup"), with_piece - 3_600_000);
     }
 
     #[test]

@@ -29,6 +29,8 @@ pub struct Rewound {
     pub(crate) base: PathBuf,
     /// Present if a moment was given.
     pub(crate) reached: Option<Reached>,
+    /// Time up to which the log of its history is archived, if that was looked at.
+    pub(crate) archived_unix_ms: Option<u64>,
 }
 
 impl Rewound {
@@ -50,7 +52,7 @@ impl Rewound {
              --latest, --before or --until"
         );
         let plain = PlainFile::of(source, identity, near).await?;
-        Ok(Rewound { plain, base: source.into(), reached: None })
+        Ok(Rewound { plain, base: source.into(), reached: None, archived_unix_ms: None })
     }
 
     /// Says exactly where the state ends, if a moment was given.
@@ -93,7 +95,8 @@ impl Rewind<'_> {
             let base = route.history.path(base);
             if let Some(join) = self.begin(route.shelf.open(base.clone()).await?).await? {
                 let join = self.add_pieces(join, &mut route).await?;
-                return self.finish(join, base, end).await;
+                let archived_unix_ms = route.history.archived_unix_ms();
+                return Ok(Rewound { archived_unix_ms, ..self.finish(join, base, end).await? });
             }
         }
         bail!(too_late())
@@ -172,7 +175,7 @@ impl Rewind<'_> {
 
         let (plain, mut file) = PlainFile::create(self.near)?;
         spawn_blocking(move || join.finish(&mut file)).await??;
-        Ok(Rewound { plain, base, reached: Some(reached) })
+        Ok(Rewound { plain, base, reached: Some(reached), archived_unix_ms: None })
     }
 }
 

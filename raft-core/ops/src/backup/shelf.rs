@@ -104,6 +104,7 @@ impl Shelf {
         let id = newest.map(|it| it.id.clone());
         // Each node's directory may have a copy of that history.
         all.retain(|it| Some(&it.id) == id.as_ref());
+        let end = all.iter().map(History::end).max().unwrap_or_default();
         let reach = |history: &History| history.chains().last().map(|it| it.last);
         let Some(best) = all.into_iter().max_by_key(|it| (has_begun(it), reach(it))) else {
             bail!("no backup of a history was found in {location}; check the path, or name a file");
@@ -112,6 +113,13 @@ impl Shelf {
             !best.backups.is_empty(),
             "{} has pieces of the log, but no backup. To use an older history, name its folder",
             best.path(&best.id).display()
+        );
+
+        let last = reach(&best).unwrap_or_default();
+        ensure!(
+            moment != Moment::Latest || best.end() == end,
+            "a copy in {location} goes on to {end}, but a piece or its backup is missing. The last \
+             position that can be restored is {last} (--until {last})"
         );
         Ok(best)
     }
@@ -163,4 +171,31 @@ fn made_unix_ms(file: &Path) -> Option<u64> {
     }
     let changed = file.metadata().ok()?.modified().ok()?;
     Some(changed.duration_since(UNIX_EPOCH).ok()?.as_millis() as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_latest_state_is_not_that_of_a_whole_copy_that_ends_early() {
+        let directory = tempfile::tempdir().unwrap();
+        let add = |node: &str, name: &str| {
+            let folder = directory.path().join(node).join("00000000000000aa");
+            fs::create_dir_all(folder.join("log")).unwrap();
+            fs::write(folder.join("20270101T000000Z-T1-I5.backup"), "b").unwrap();
+            fs::write(folder.join(format!("log/20270101T000000Z_{name}.piece")), "p").unwrap();
+        };
+        let latest = async || Shelf::list(directory.path()).await?.history_for(Moment::Latest);
+
+        add("broken", "T1-I20_T1-I30");
+        add("whole", "T1-I5_T1-I15");
+        let refusal = latest().await.unwrap_err().to_string();
+        assert!(refusal.ends_with("(--until T1-I15)"), "{refusal}");
+
+        add("whole", "T1-I15_T1-I30");
+        assert!(latest().await.unwrap().parent.ends_with("whole/"));
+    }
 }

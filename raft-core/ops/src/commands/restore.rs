@@ -84,7 +84,7 @@ impl<D: Destination> RestoreArgs<D> {
         let identity = self.identity.read(&self.file)?;
         let rewound =
             Rewound::of(&self.file, self.moment.get(), identity, &config.data_dir).await?;
-        let Rewound { plain, base, reached } = &rewound;
+        let Rewound { plain, base, reached, .. } = &rewound;
         let backup = Backup::read(&plain.path, of.content)?.named(base);
         warn_of_choice(of, base, Some(&backup), backup_dir.as_deref()).await;
 

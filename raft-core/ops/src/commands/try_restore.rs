@@ -78,7 +78,11 @@ impl TrialFlags {
 
         let name = rewound.base.to_str().and_then(BackupName::parse);
         let made = name.map_or(backup.summary.time_unix_ms, |it| it.time_unix_ms);
-        let logged = rewound.reached.map_or(made, |it| it.time_unix_ms);
+        ensure!(
+            self.max_log_age.is_none() || rewound.archived_unix_ms.is_some(),
+            "{backup} restores, but without an archived log, which --max-log-age asks for"
+        );
+        let logged = rewound.archived_unix_ms.unwrap_or(made);
         for (flag, limit, time) in
             [("--max-age", self.max_age, made), ("--max-log-age", self.max_log_age, logged)]
         {
