@@ -5,9 +5,11 @@
 //! same questions. The data is dated a century ahead, so its sessions and timers are still running.
 
 mod browser;
+mod credentials;
 mod formats;
 pub(crate) mod host;
 mod keys;
+mod library;
 pub(crate) mod members;
 mod record;
 mod records;

@@ -33,7 +33,10 @@ fn the_data_has_a_log_behind_a_snapshot_and_the_stated_versions() {
                 for id in kind.ids() {
                     let commands = behind_snapshot(&root.path().join(format!("{id}/raft")));
                     assert!(commands.len() >= 6, "{} {id}: {commands:?}", kind.name());
-                    assert_eq!(commands.contains(&2), kind == Kind::Packed, "a pack is version 2");
+                    // A pack is version 2. From 0.1.3 on, so is the command of the queue's timer.
+                    if kind != Kind::Tables {
+                        assert_eq!(commands.contains(&2), kind == Kind::Packed);
+                    }
                 }
                 log = log.max(newest_version(root.path(), LOG));
             }

@@ -15,7 +15,8 @@ use crate::site::{Site, steps};
 use crate::stored::members::{Kind, Members, NEVER};
 use crate::stored::records::{Records, remove};
 use crate::stored::{
-    answer, browser, formats, host, keys, remote, restore_managers, retries, story,
+    answer, browser, credentials, formats, host, keys, library, remote, restore_managers, retries,
+    story,
 };
 
 /// Keys whose values are not stored: wording, and the circumstances of one run.
@@ -59,6 +60,8 @@ fn a_release_is_recorded() {
     }
     if Old.archives_log() {
         pack(&records, "archive", retries::write_archive(Old).path());
+        pack(&records, "credentials", credentials::write(Old).path());
+        pack(&records, "library", library::write(Old).path());
     }
     record_messenger(&records);
     record_members(&records, Kind::Typed);

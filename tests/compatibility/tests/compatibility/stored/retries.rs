@@ -5,6 +5,7 @@
 use std::fs;
 use std::path::Path;
 
+use regex::Regex;
 use serde_json::{Value, json};
 use telegraph_service::testing::{PATIENCE, free_address, shown, text, wait_until};
 use tempfile::TempDir;
@@ -39,7 +40,18 @@ fn an_archived_log_is_restored_to_each_of_its_commands() {
         let bob = log[1]["position"].as_str().unwrap();
         let state = ask(New, root, &format!("dump {source} --before {bob}"));
         assert_eq!(state, json!({ "holders": ["alice"] }));
+        check_marks(Path::new(first).parent().unwrap());
     });
+}
+
+/// The empty files of a history say all by their names, so every release must give them one form.
+fn check_marks(history: &Path) {
+    for (folder, form) in [("log", r"^T\d+-I\d+_[0-9a-f]+\.base$"), ("lineage", "^[0-9a-f]{32}$")] {
+        let form = Regex::new(form).unwrap();
+        let mut names =
+            fs::read_dir(history.join(folder)).unwrap().map(|it| it.unwrap().file_name());
+        assert!(names.any(|it| form.is_match(it.to_str().unwrap())), "no {form} in {folder}");
+    }
 }
 
 /// Leaves two purchases only in the encrypted pieces that 0.1.3 has introduced.
@@ -109,10 +121,15 @@ fn check_backup(root: &Path) {
     let backup = listed.get(0).unwrap_or(&listed);
     assert!(backup["encrypted"] == true && backup["history"].is_string(), "{listed}");
     fs::write(root.join("identity"), PRIVATE).unwrap();
+    let file = backup["file"].as_str().unwrap().replace(text(root), "~");
+    check_restore(root, &format!("{file} --identity ~/identity"));
+}
+
+/// Restores a backup in which alice and bob have seats. `source` is its file, with any flags.
+pub(super) fn check_restore(root: &Path, source: &str) {
     let restore = format!(
-        "restore {} --identity ~/identity --data-dir ~/restored --bootstrap-expect 3 \
+        "restore {source} --data-dir ~/restored --bootstrap-expect 3 \
          --name restored --advertise 127.0.0.1 --discovery-host 127.0.0.1 --raft-listen {}",
-        backup["file"].as_str().unwrap().replace(text(root), "~"),
         free_address()
     );
     let restored = New.run(PROGRAM, &words(root, &restore));
