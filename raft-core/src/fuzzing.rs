@@ -12,9 +12,10 @@ use crate::error::StartError;
 use crate::formation::hello;
 use crate::formation::peer::Peer;
 use crate::formation::promise::Promises;
+use crate::identity::fence::Fence;
 use crate::identity::high_water::{HighWaterMark, LostEntries};
 use crate::identity::time_floor::TimeFloor;
-use crate::identity::{DataDir, clock_gap};
+use crate::identity::{DataDir, clock_gap, inherited};
 use crate::runtime::random::SystemRandom;
 pub use crate::storage::replies::fuzzing::reply_file;
 
@@ -38,9 +39,21 @@ pub fn data_directory(disk: &Arc<dyn Disk>, config: &Config) -> bool {
         clock_gap::write(&directory.files, gap_ms).expect("the disk works");
         let floor = TimeFloor::read(&directory.files).unwrap_or_default();
         floor.note(&directory.files).expect("the disk works");
+        let inherited = inherited::update(&directory.files, 1, 9);
+        assert!(inherited <= 9, "more is inherited than the state has");
+        let fence = Fence::load(&directory.files, false).reason();
         let (known, mark) =
             (directory.incarnations()?.all(), HighWaterMark::read(&directory.files));
-        Ok::<_, StartError>((directory.identity, known, mark, promised, gap_ms, floor))
+        Ok::<_, StartError>((
+            directory.identity,
+            known,
+            mark,
+            promised,
+            gap_ms,
+            floor,
+            inherited,
+            fence,
+        ))
     };
     let Ok(first) = start() else { return false };
     assert_eq!(start().expect("a start leaves files that the next one accepts"), first);

@@ -3,6 +3,7 @@
 use telegraph_proto::invitation::frame;
 use telegraph_proto::rest;
 
+use crate::account::password_change::PasswordChange;
 use crate::client::invitation::link::ClusterLink;
 pub use crate::directory::key_log::fuzzing::key_log;
 use crate::directory::managers::error::classify;
@@ -26,5 +27,16 @@ pub fn invitation(bytes: &[u8]) -> bool {
     };
     assert!(!link.managers().concat().contains(|it: char| it.is_control() || it == '/'));
     assert_eq!(format!("<{link}> and more").to_uppercase().parse(), Ok(link));
+    true
+}
+
+/// Reads `password-change.json`. It is stored again unchanged, and a wrong key opens nothing.
+#[must_use]
+pub fn password_change(bytes: &[u8]) -> bool {
+    let Ok(change) = serde_json::from_slice::<PasswordChange>(bytes) else { return false };
+    let stored = serde_json::json!(change);
+    let again = serde_json::from_value::<PasswordChange>(stored.clone());
+    assert!(again.is_ok_and(|again| serde_json::json!(again) == stored));
+    assert!(change.vault.open_by_password(&[7; 32]).is_err());
     true
 }

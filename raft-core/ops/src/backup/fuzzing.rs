@@ -1,5 +1,8 @@
 //! Entry points for `tests/fuzz`. Each panics if a property is violated.
 
+use std::fs;
+
+use crate::backup::encryption::{Identity, Recipients};
 use crate::backup::history::History;
 use crate::backup::inventory::{BackupName, Inventory};
 use crate::backup::piece::is_surplus;
@@ -11,7 +14,9 @@ use crate::backup::{bundle, ini, moment};
 #[must_use]
 pub fn listing(names: &str) -> bool {
     // The same text serves as the value of `--until`, and as a bundle.
-    let _ = moment::point(names);
+    if moment::point(names).is_ok() {
+        return true;
+    }
     if names.as_bytes().starts_with(BUNDLE_MAGIC)
         && let Ok(directory) = tempfile::tempdir()
     {
@@ -36,6 +41,9 @@ pub fn listing(names: &str) -> bool {
         assert!(inventory.0.contains_key(&piece), "{piece} is not in the store");
         assert!(!is_surplus(&piece, newest), "{piece} is deleted");
     }
+    for name in inventory.0.keys().filter(|name| is_surplus(name, newest)) {
+        assert!(name.starts_with(&newest.history), "{name} of another history is deleted");
+    }
     assert_ne!(inventory.longer_history(newest, false).as_ref(), Some(newest));
     true
 }
@@ -49,4 +57,19 @@ pub fn credentials(content: &str) -> bool {
     assert_eq!(ini::section(&longer, "default"), values);
     assert_eq!(ini::section(&longer, "other")["AWS_ACCESS_KEY_ID"], "foreign");
     !values.is_empty()
+}
+
+/// Reads a file of age's keys, and returns `true` if it has public or private ones. Only a list of
+/// recipients that is blank turns encryption off.
+#[must_use]
+pub fn keys(content: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(content).into_owned();
+    let is_blank = text.chars().all(|it| it.is_whitespace() || it == ',');
+    if let Ok(recipients) = Recipients::parse(&[text]) {
+        assert_eq!(recipients.is_empty(), is_blank);
+        return !is_blank;
+    }
+    let file = tempfile::NamedTempFile::new().expect("there is room for temporary files");
+    fs::write(file.path(), content).expect("there is room for temporary files");
+    Identity::read(file.path()).is_ok()
 }

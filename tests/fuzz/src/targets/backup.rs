@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::{fs, io};
 
+use bytes::Bytes;
 use prost::Message as _;
 use raft_core::membership::Member;
 use raft_core::offline::backup::{Tail, backup, verify_backup};
@@ -12,10 +13,10 @@ use raft_core::offline::join::{Join, Moment};
 use raft_core::offline::log::verify_log;
 use raft_core::offline::restore::{Restore, restore};
 use sha2::{Digest as _, Sha256};
-use telegraph_proto::raft::{BackupHead, Entry};
+use telegraph_proto::raft::{BackupHead, Entry, EntryReply};
 
 use crate::input::Input;
-use crate::targets::samples::{entries, fit, member, session_table, snapshot_meta};
+use crate::targets::samples::{at, entries, fit, member, session_table, snapshot_meta};
 
 /// A restored directory has a valid log, and its own backup ends where the first one did.
 pub(crate) fn run(bytes: &[u8]) -> bool {
@@ -23,9 +24,9 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     let directory = tempfile::tempdir().expect("there is room for temporary files");
     let [from, data_dir, again] = ["from", "data", "again"].map(|it| directory.path().join(it));
     fs::write(&from, input.damaged(build(&input))).expect("there is room for temporary files");
-    join_as_piece(&from, &directory.path().join("joined"));
+    let is_piece = join_as_piece(&from, &directory.path().join("joined"));
     let commands = count_commands(&from);
-    let Ok(summary) = verify_backup(&from) else { return false };
+    let Ok(summary) = verify_backup(&from) else { return is_piece };
     assert!(commands.expect("a verified backup can be inspected") <= summary.entries);
     let members = vec![Member::new(1, "host:1")];
     let plan = Restore { data_dir: data_dir.clone(), node_id: 1, members, attempt: 0 };
@@ -39,17 +40,19 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
 }
 
 /// Whether a piece is taken or refused, the joined backup is valid and ends where it says.
-fn join_as_piece(piece: &Path, joined: &Path) {
+/// Returns `true` if it is taken.
+fn join_as_piece(piece: &Path, joined: &Path) -> bool {
     let room = "there is room for temporary files";
     let base = build(&Input::read(&seeds()[1]));
     let spool = tempfile::tempfile().expect(room);
     let begun = Join::begin(&mut &base[..], joined, Moment::Latest, spool);
     let mut join = begun.ok().flatten().expect("the seed is a backup");
-    let _ = join.add(&mut fs::File::open(piece).expect(room), piece);
+    let is_taken = join.add(&mut fs::File::open(piece).expect(room), piece).is_ok();
 
     let last = join.reached().last;
     join.finish(&mut fs::File::create(joined).expect(room)).expect(room);
     assert_eq!(verify_backup(joined).expect("a joined backup is valid").last, last);
+    is_taken
 }
 
 /// Reads a backup as `backups` and `log --proposed` do. The latter does not verify it first.
@@ -101,12 +104,15 @@ fn add_frame(file: &mut Vec<u8>, kind: u32, payload: &[u8]) {
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
-    let input = |snapshot, entries: Vec<_>| {
+    let input = |snapshot, follows, entries: Vec<_>| {
         let (backup_id, cluster_id) = (vec![1; 16].into(), vec![2; 16].into());
         let head = BackupHead {
             backup_id,
             cluster_id,
             snapshot,
+            follows,
+            reply_salt: 7,
+            reply_origin: 8,
             term: 1,
             members: vec![member(1)],
             ..Default::default()
@@ -114,9 +120,17 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         let front = [head.encode_to_vec().into(), session_table().into(), "image".into()];
         Input::of(0, front.into_iter().chain(entries))
     };
+    let reply = EntryReply { reply: "done".into(), build: 1 }.encode_to_vec();
+    let answered = |first| -> Vec<Bytes> {
+        entries(first).iter().map(|entry| [&entry[..], &reply[..]].concat().into()).collect()
+    };
     vec![
-        input(Some(snapshot_meta()), entries(10)).damageable(b'R'),
-        input(Some(snapshot_meta()), Vec::new()).encode_to_vec(),
-        input(None, entries(0)).encode_to_vec(),
+        input(Some(snapshot_meta()), None, entries(10)).damageable(b'R'),
+        input(Some(snapshot_meta()), None, Vec::new()).encode_to_vec(),
+        input(None, None, entries(0)).encode_to_vec(),
+        input(Some(snapshot_meta()), None, answered(10)).encode_to_vec(),
+        // One piece follows the snapshot, and one overlaps it.
+        input(None, at(9), answered(10)).damageable(b'R'),
+        input(None, at(7), entries(8)).encode_to_vec(),
     ]
 }

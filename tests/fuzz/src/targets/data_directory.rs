@@ -9,7 +9,7 @@ use raft_core_disk::sim::SimDisk;
 
 use crate::input::{Input, seed};
 
-const NAMES: [&str; 11] = [
+const NAMES: [&str; 13] = [
     "identity",
     "starts",
     "peers",
@@ -19,6 +19,8 @@ const NAMES: [&str; 11] = [
     "seen",
     "clock",
     "log-time",
+    "inherited",
+    "fenced",
     "promise",
     "retired",
 ];
@@ -49,6 +51,8 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         format!("cluster {id}\n"),
         "gap -86400000\n".into(),
         "reached 2000\napplied 1000\n".into(),
+        "00000001 5\n".into(),
+        "its replies have differed\n".into(),
     ];
     vec![seed(0, &files), Input::of(0, &files[..3]).damageable(b'c')]
 }

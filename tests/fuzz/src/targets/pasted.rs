@@ -34,6 +34,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         "http://me:p%40ss@proxy.example:3128",
         "1 hour 30 minutes",
         "20 MB",
+        "48MiB",
     ];
     texts.map(Vec::from).to_vec()
 }

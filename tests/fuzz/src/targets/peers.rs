@@ -59,12 +59,21 @@ pub(crate) fn key_run(bytes: &[u8]) -> bool {
     assert!(bytes.ends_with(verifier::sealed_key(bytes)));
     verifier::admits(bytes, 1, "proof");
     AccountKey::open_by_password(verifier::sealed_key(bytes), &[7; 32]).is_ok()
+        || telegraph_interface::fuzzing::password_change(bytes)
 }
 
 pub(crate) fn key_seeds() -> Vec<Vec<u8>> {
     let sealed = AccountKey::generate().and_then(|key| key.seal_by_password(&[7; 32]));
     let sealed = sealed.expect("there is randomness");
-    vec![verifier::with_verifier("proof", &sealed), sealed]
+    let key = "A".repeat(96);
+    let change = serde_json::json!({
+        "begun_unix_ms": 1,
+        "vault": {
+            "version": 1, "sequence": 2, "data_key_by_password": key, "data_key_by_account": key,
+            "sealed_by_password": key, "sealed_by_recovery_code": key, "token": key,
+        },
+    });
+    vec![verifier::with_verifier("proof", &sealed), sealed, change.to_string().into_bytes()]
 }
 
 pub(super) fn id(number: u64) -> Vec<u8> {

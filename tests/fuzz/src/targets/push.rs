@@ -18,7 +18,10 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
             "name": "phone", "username": "alice", "paired": true, "ancestors": ["00"],
             "created_unix_ms": 1, "failed_attempts": 0, "last_attempt_unix_ms": 0,
             "enrolment": { "invitation": "link", "has_begun": false },
-            "push": { "endpoint": endpoint, "keys": keys, "paused_until_unix_ms": 0 },
+            "push": {
+                "endpoint": endpoint, "keys": keys, "paused_until_unix_ms": 0, "announced": 1,
+            },
+            "push_problem": "gone", "issued": "01",
         });
         browser.to_string().into_bytes()
     });
