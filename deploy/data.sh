@@ -5,13 +5,15 @@
 #   deploy/data.sh backup FILE           writes the newest data to a file on this machine
 #   deploy/data.sh list                  lists the backups of all hosts and of the bucket, the newest last
 #   deploy/data.sh restore FILE [--yes]  goes back to a file on this machine, or to an entry of the list
-#   deploy/data.sh try-restore FILE      loads the same on this machine, and changes nothing
+#   deploy/data.sh try-restore FILE      loads the same on this machine, and changes nothing; with
+#                                        --max-age TIME, fails if the full backup is older
 #   deploy/data.sh recover               shows what is left after the loss of the quorum; with
 #                                        --accept-loss, makes a new cluster from the newest data
 #
 # With --from WORD, backup and recover use only the data of that host, manager or cluster.
 # With --before MOMENT, --until MOMENT or --latest, a restore goes on through the archived log. MOMENT is a
 # position, or a time with its zone. FILE may then also be the bucket's URL, or HOST:/backups.
+# If the backup that this chooses is damaged, name an earlier entry of the list.
 # An encrypted backup needs --identity FILE (- is the standard input). That key stays on this machine.
 set -euo pipefail
 shopt -s inherit_errexit
@@ -253,12 +255,13 @@ send_from_here() {
   sender=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$1"),readonly")
 }
 
-# The key reaches only a container of this machine that has no network.
-make_plain() {
+# Runs a command that reads `path` up to `moment`, with `scratch` as /tmp. The key reaches only this
+# container, which has no network.
+open_here() (
   [[ $identity == - ]] || exec <"${identity:-/dev/null}"
-  docker run --rm --interactive --network none "${sender[@]:1}" --volume "$scratch:/plain" "$tool" \
-    volume fetch "$path" /plain/plain.backup ${identity:+--identity -} "${moment[@]}"
-}
+  docker run --rm --interactive --network none "${sender[@]:1}" --volume "$scratch:/tmp" "$tool" \
+    "$@" ${identity:+--identity -} "${moment[@]}"
+)
 
 # Warns if the backup that `sender` has at `path` is of another history than that host's backups.
 compare_history() {
@@ -308,8 +311,8 @@ locate_at_host() {
   send_from_here "$scratch/fetched"
 }
 
-# Makes `file`, up to `moment`, a plain backup that `sender` has at `path`.
-locate() {
+# Lets `sender` have at `path` what `file` and `moment` need. It may be encrypted, or a bundle.
+gather() {
   receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$scratch/fetched")")
   if [[ -f $file || (-d $file && ${#moment[@]} -gt 0) ]]; then
     locate_here
@@ -318,17 +321,35 @@ locate() {
   else
     locate_at_host
   fi
+}
 
+# Makes `file`, up to `moment`, a plain backup that `sender` has at `path`.
+locate() {
+  gather
   if [[ -n $identity ]] || ((${#moment[@]})); then
-    (make_plain)
+    open_here volume fetch "$path" /tmp/plain.backup
     send_from_here "$scratch/plain.backup"
   fi
 }
 
+# Prints HISTORY/NAME of the full backup, if a bundle was fetched. Its second line has that name.
+base_of_bundle() {
+  [[ ! -e $scratch/fetched ]] || head -c 256 "$scratch/fetched" |
+    LC_ALL=C sed -nE '2s|^[0-9]+ ([0-9a-f]+/[0-9TZI-]+\.backup)(\.age)?$|\1|p'
+}
+
 try_restore() {
+  local base
   [[ -f $file || $file == *.backup || $file == *.backup.age ]] || ((${#moment[@]})) || moment=(--latest)
-  locate
-  docker run --rm --network none "${sender[@]:1}" --volume "$scratch:/tmp" "$tool" backups "$path" --try-restore
+  gather
+  base=$(base_of_bundle)
+  if [[ -n $base ]]; then
+    # The joined file has the time of its last command. --max-age needs that of the full backup's name.
+    mkdir "$scratch/${base%/*}"
+    open_here volume fetch "$path" "/tmp/$base"
+    path=/tmp/$base identity='' moment=()
+  fi
+  open_here backups "$path" --try-restore ${max_age:+"$max_age"}
 }
 
 restore() {
@@ -363,13 +384,15 @@ recover() {
   [[ -z ${TELEGRAPH_BACKUP_RECIPIENTS:-} ]] || job "$holder" --mount "$(backups_mount)" "$tool" volume discard "$copy"
 }
 
-words=() moment=() from='' identity='' is_confirmed='' accepts_loss='' replicas='' only=''
+words=() moment=() from='' identity='' max_age='' is_confirmed='' accepts_loss='' replicas='' only=''
 while (($#)); do
   case $1 in
     --from) from=${2:?--from needs a host, a manager or a cluster}; shift ;;
     --identity) identity=${2:?--identity needs the file with your age key}; shift ;;
     --before | --until) moment+=("$1=${2:?$1 needs a position, or a time with its zone}"); shift ;;
     --before=* | --until=* | --latest) moment+=("$1") ;;
+    --max-age) max_age=$1=${2:?--max-age needs a time such as 26h}; shift ;;
+    --max-age=*) max_age=$1 ;;
     --yes) is_confirmed=yes ;;
     --accept-loss) accepts_loss=yes ;;
     -h | --help) usage; exit ;;
@@ -382,6 +405,7 @@ done
 file=${words[1]:-}
 [[ ${#moment[@]}/${words[0]} =~ ^(0/.*|1/.*restore)$ ]] ||
   refuse "only restore and try-restore take --before, --until or --latest, and only one of them" || exit 2
+[[ -z $max_age || ${words[0]} == try-restore ]] || refuse "only try-restore takes --max-age" || exit 2
 [[ ${identity:--} == - || -r $identity ]] || refuse "cannot read $identity" || exit 2
 
 check_swarm

@@ -162,6 +162,21 @@ test_a_moment_that_cannot_be_reached_stops_no_manager() {
   ends 2 'only restore' "$work/data.sh" recover --before T1-I2
 }
 
+test_a_trial_checks_the_age_of_the_full_backup() {
+  mkdir "$work/trial"
+  cp "$work"/*.sh "$work/trial"
+  cat >>"$work/trial/common.sh" <<'END'
+docker() { [[ $* != 'run --rm --interactive'* ]] || echo "$* <$(cat)>"; }
+mock_job() { [[ $* != *'volume pack'* ]] || printf 'raft-backup-chain1\n1 %s.age\n\0\n' "$packed" >"$scratch/fetched"; }
+END
+  export TELEGRAPH_BACKUP_URL=s3://bucket packed=00000000000000aa/20270101T000000Z-T1-I5.backup
+  local try=("$work/trial/data.sh" try-restore --max-age 26h --identity "$work/key")
+  echo key >"$work/key"
+  ends 0 "/tmp/$packed --identity - --latest <key>.*backups /tmp/$packed --try-restore --max-age=26h <>$" "${try[@]}" s3://bucket
+  ends 0 'backups /files/trial --try-restore --max-age=26h --identity - --latest <key>$' "${try[@]}" "$work/trial"
+  ends 2 'only try-restore' "$work/data.sh" restore s3://bucket --latest --max-age=26h
+}
+
 test_a_restore_starts_a_majority_and_fails_while_writes_are_held() {
   mkdir "$work/held"
   cp "$work"/*.sh "$work/held"

@@ -223,14 +223,18 @@ drill_bucket() {
   echo "the stack and all volumes were lost, and an encrypted backup in MinIO brought the accounts back"
 }
 
+# Makes a scheduled backup, and prints its path below /backups.
+back_up_now() { manager backup --scheduled | sed -n 's|^Wrote /backups/||p' | grep .; }
+
 drill_bad_hour() {
   own_stack bad-hour
-  local position key=(--identity "$created/archive/identity")
+  local position place earlier newest key=(--identity "$created/archive/identity")
   "$deploy/up.sh" --no-people --managers 1
   start_minio "$created/archive" http "$(gateway_of docker_gwbridge)"
   "$deploy/up.sh" --no-people --backup-url "$bucket" --s3 "$created/archive/s3.env" --backup-recipients "$recipient" \
     --backup-log-every 1s
-  manager backup --scheduled
+  place=$(host_name "$(this_host)"):/backups
+  earlier=$(back_up_now)
   bring_online alice
   remove container "$people" --all
   position=$(manager backup /backups/mark.backup.age | grep -oE 'T[0-9]+-I[0-9]+')
@@ -238,7 +242,19 @@ drill_bad_hour() {
 
   wait_until "the deletion to be archived" says "no accounts" "$deploy/data.sh" try-restore "$bucket" "${key[@]}"
   says "The key opens" "$deploy/data.sh" list "${key[@]}"
-  says " 1 account" "$deploy/data.sh" try-restore "$(host_name "$(this_host)"):/backups" --until "$position" "${key[@]}"
+  says " 1 account" "$deploy/data.sh" try-restore "$place" --until "$position" "${key[@]}"
+
+  # Only the newest backup and the log have bob, and this host's copy of that backup is damaged.
+  bring_online bob
+  remove container "$people" --all
+  newest=$(back_up_now)
+  reaches_volumes
+  truncate --size -1 "$(volume_of backups)/$newest"
+  says damaged "$deploy/data.sh" try-restore "$place" "${key[@]}"
+  wait_until "a restore from the earlier backup" \
+    "$deploy/data.sh" try-restore "$place/$earlier" --latest --max-age 1h "${key[@]}"
+  says "outside --max-age" "$deploy/data.sh" try-restore "$bucket" --max-age 1s "${key[@]}"
+
   "$deploy/data.sh" restore --yes "$bucket" --until "$position" "${key[@]}"
   says alice manager account list
   echo "an account was deleted, and the archived log in MinIO brought it back"
