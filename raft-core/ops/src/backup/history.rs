@@ -102,11 +102,10 @@ impl History {
         of_backups.chain(self.pieces.iter().map(|it| it.last)).max().unwrap_or_default()
     }
 
-    /// Returns the time up to which the log is known to have been archived. Only the oldest backup
-    /// counts, because later ones are made whether or not that works.
+    /// Returns the time up to which the log is known to have been archived. Backups do not count,
+    /// because they are made whether or not that works.
     pub(crate) fn archived_unix_ms(&self) -> Option<u64> {
-        let of_piece = self.pieces.iter().map(|it| it.time_unix_ms).max();
-        self.backups.first().map(|it| it.time_unix_ms).max(of_piece)
+        self.pieces.iter().map(|it| it.time_unix_ms).max()
     }
 
     /// Returns the time of the newest data.
@@ -150,6 +149,7 @@ mod tests {
         };
         let with_piece = archived("log/20270101T010000Z_T1-I45_T1-I50.piece");
         assert_eq!(archived("20270101T010000Z-T1-I50.backup"), with_piece - 3_600_000);
+        assert_eq!(History::group(&names()[..3])[0].archived_unix_ms(), None);
     }
 
     #[test]

@@ -57,12 +57,19 @@ impl Rewound {
 
     /// Says exactly where the state ends, if a moment was given.
     pub fn ending(&self) -> Option<String> {
-        let Reached { last, time_unix_ms, next } = self.reached?;
+        let Reached { last, time_unix_ms, next, unchecked } = self.reached?;
         let mut text = format!("The state ends at {last}");
         if time_unix_ms > 0 {
             text += &format!(", and its last command is from {}", stamp(time_unix_ms));
         }
         text.extend(next.map(|next| format!(". {next} and all later entries are left out")));
+        if let Some(unchecked) = unchecked {
+            text += &format!(
+                ". The replies up to {unchecked} are NOT CHECKED, because the service's types have \
+                 changed since. If `apply` has changed too, use the earlier build with --until \
+                 {unchecked}"
+            );
+        }
         Some(text + ".")
     }
 }
@@ -152,7 +159,7 @@ impl Rewind<'_> {
     /// `end` is the last position that the history is known to have.
     async fn finish(&self, join: Join, base: PathBuf, end: Position) -> Result<Rewound> {
         let reached = join.reached();
-        let Reached { last, time_unix_ms, next } = reached;
+        let Reached { last, time_unix_ms, next, .. } = reached;
         let is_at_time = self.moment == Moment::Until(Point::Time(time_unix_ms));
         if !join.is_complete() {
             check_no_gap(last, end)?;

@@ -74,6 +74,8 @@ pub struct Reached {
     pub time_unix_ms: u64,
     /// The first entry that is left out, once it was seen.
     pub next: Option<Position>,
+    /// The last entry whose reply is left out, because a later piece has edited types.
+    pub unchecked: Option<Position>,
 }
 
 #[derive(Debug)]
@@ -102,7 +104,7 @@ impl Join {
         }
 
         let head = BackupHead { entries: 0, last: snapshot.last_applied, ..reader.head.clone() };
-        let reached = Reached { last, time_unix_ms: snapshot.time_unix_ms, next: None };
+        let reached = Reached { last, time_unix_ms: snapshot.time_unix_ms, ..Reached::default() };
         let mut join = Join { moment, head, reached, spool, spool_bytes: 0 };
         join.take(reader, name)?;
         Ok(join.head.last.is_some().then_some(join))
@@ -196,13 +198,18 @@ impl Join {
             let numbers = [encoded.len() as u32, reader.head.reply_salt].map(u32::to_le_bytes);
             spool.write_all(numbers.as_flattened()).map_err(no_room)?;
             spool.write_all(&encoded).map_err(no_room)?;
-            reached = Reached { last: at, time_unix_ms, next: None };
+            reached = Reached { last: at, time_unix_ms, ..reached };
             entries += 1;
         }
 
         spool.flush().map_err(no_room)?;
         self.spool_bytes = spool.stream_position().map_err(no_room)?;
         drop(spool);
+
+        let salts = [self.head.reply_salt, reader.head.reply_salt];
+        if entries > 0 && self.head.entries > 0 && !salts.contains(&0) && salts[0] != salts[1] {
+            reached.unchecked = Some(self.reached.last);
+        }
         self.reached = reached;
         if entries > 0 {
             self.extend_head(reader.head, entries);

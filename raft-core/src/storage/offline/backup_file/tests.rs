@@ -221,3 +221,20 @@ fn a_piece_is_no_backup_and_joins_only_its_own_history_without_a_gap() {
     let (head, _) = read(tempfile::NamedTempFile::new().unwrap().path(), &joined).unwrap();
     assert_eq!((head.entries, head.last), (4, entry(9).position));
 }
+
+#[test]
+fn a_join_names_the_replies_that_it_drops_for_edited_types() {
+    let name = Path::new("file");
+    let spool = tempfile::tempfile().unwrap();
+    let mut join = Join::begin(&mut &whole()[..], name, Moment::Latest, spool).unwrap().unwrap();
+    for (piece, unchecked) in [
+        (piece(7, 8, |it| it.reply_salt = 1), None),
+        (piece(8, 9, |it| it.reply_salt = 0), None),
+        (piece(9, 10, |it| it.reply_salt = 1), None),
+        (piece(10, 11, |it| it.reply_salt = 2), Some(10)),
+        (piece(11, 12, |it| it.reply_salt = 2), Some(10)),
+    ] {
+        join.add(&mut &piece[..], name).unwrap();
+        assert_eq!(join.reached().unchecked.map(|it| it.index), unchecked);
+    }
+}
