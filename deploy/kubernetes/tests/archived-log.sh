@@ -191,6 +191,23 @@ case_locked_bucket_with_outage() {
   eventually says '\["alice","bob","carol"\]' seats dump --backup "$first" --latest
 }
 
+case_new_build() {
+  local plan=(--backup-url "$url" --backup-every 360d --backup-log-every 1s) first index
+  serve "${plan[@]}"
+  eventually says 'made a backup' cat seats.log
+  first=$(backup_with seats "$url" 0)
+  index=$(buy alice)
+  crash seats
+
+  echo "Another executable makes a full backup at once, and leaves no gap before it."
+  { cat "$(command -v seats)"; echo; } >changed
+  chmod +x changed
+  launch seats ./changed serve --no-auth "${plan[@]}"
+  eventually backup_with seats "$url" "$index"
+  buy bob
+  eventually says '\["alice","bob"\]' seats dump --backup "$first" --latest
+}
+
 case_full_directory() {
   mkdir small
   mount -t tmpfs -o size=20m none small

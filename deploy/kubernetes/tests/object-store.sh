@@ -61,10 +61,19 @@ case_large_backup() {
   says '<UploadId>' s3 'backups?uploads='
   says '^$' large_piece
 
-  echo "The next upload has two parts, and the age program opens it with either key."
+  echo "The next upload outlasts six refused connections within its second part."
+  nft 'add table ip outage; add chain ip outage in { type filter hook input priority 0; }; add chain ip outage refuse
+    add rule ip outage in tcp dport 9100 quota over 10 mbytes goto refuse
+    add rule ip outage refuse tcp flags syn counter
+    add rule ip outage refuse meta l4proto tcp reject with tcp reset'
   serve "${plan[@]}"
+  eventually says 'packets ([6-9]|[0-9]{2})' nft list table ip outage
+  nft delete table ip outage
   eventually large_piece
   crash seats
+  says '^0$' grep -c 'failed to archive' seats.log
+
+  echo "It has two parts, and the age program opens it with either key."
   says '"[0-9a-f]{32}-2"' s3 "backups/$(large_piece)" --output piece --dump-header -
   age --decrypt --identity second.key --output plain.piece piece
   (($(stat --format %s plain.piece) > 15000000))
