@@ -243,8 +243,13 @@ impl Manager {
     /// Also takes the owner's commands at a socket in an existing directory. Commands accept that
     /// as their data directory, unless they read files. Fails if it cannot listen there.
     pub fn listen_in(&self, directory: &std::path::Path) -> std::io::Result<()> {
-        let serving =
-            socket::serve(socket::listen(directory)?, self.admin.clone(), self.stop.clone());
+        let errors = self.node().task_errors().clone();
+        let serving = socket::serve(
+            socket::listen(directory)?,
+            self.admin.clone(),
+            errors,
+            self.stop.clone(),
+        );
         self.tasks.spawn_finite("the second socket", serving);
         Ok(())
     }

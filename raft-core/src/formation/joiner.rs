@@ -68,8 +68,9 @@ impl ClusterJoiner {
     /// A failed write is reported and tried again.
     pub(crate) async fn run(mut self) {
         let discovery = self.discovery();
+        let errors = &self.engine.observer().task_errors;
         let responder =
-            SweepResponder::start(&self.formation_state, self.registry.identity()).await;
+            SweepResponder::start(&self.formation_state, self.registry.identity(), errors).await;
         if !self.registry.belongs() {
             self.gather(&discovery).await;
             responder.renew(&self.formation_state, self.registry.identity());

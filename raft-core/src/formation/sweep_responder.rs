@@ -5,6 +5,7 @@ use raft_core_discovery::{DiscoveryError, DiscoveryReply, Responder};
 use crate::formation::state::FormationState;
 use crate::identity::Identity;
 use crate::identity::cluster_line::NO_CLUSTER;
+use crate::runtime::task_errors::TaskErrors;
 
 /// Answered instead of a cluster id by a node without a cluster.
 const FRESH: &str = "none";
@@ -14,11 +15,12 @@ const FRESH: &str = "none";
 pub(crate) struct SweepResponder(Option<Responder>);
 
 impl SweepResponder {
-    /// Starts to answer sweeps, if configured. If the port is not available, only a warning is
-    /// logged, because sweeps are just one of several ways to be found.
+    /// Starts to answer sweeps, if configured. If the port is not available, the node reports that
+    /// and runs on, because sweeps are just one of several ways to be found.
     pub(crate) async fn start(
         formation_state: &FormationState,
         identity: Identity,
+        errors: &TaskErrors,
     ) -> SweepResponder {
         let Some(listen) = formation_state.settings.answer_sweeps_at else {
             return SweepResponder(None);
@@ -28,6 +30,10 @@ impl SweepResponder {
             Err(error) => Err(error.to_string()),
         };
         if let Err(error) = &started {
+            let said = format!(
+                "failed to answer sweeps at {listen}: {error}; free that UDP port, and restart"
+            );
+            errors.fail("discovery", said);
             tracing::warn!(
                 error,
                 %listen,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -77,8 +78,41 @@ impl TaskErrors {
         tasks.iter().map(|(task, last)| (*task, last.as_ref().map(|it| it.error.clone()))).collect()
     }
 
+    /// Returns the means for a task that can be cancelled to report its error.
+    pub(crate) fn scoped(&self, task: &'static str) -> ScopedError {
+        ScopedError { errors: self.clone(), task, has_failed: AtomicBool::new(false) }
+    }
+
     fn lock(&self) -> MutexGuard<'_, BTreeMap<&'static str, Option<Failure>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The error of a task, which is withdrawn when this value is dropped. Where several tasks of one
+/// name fail, the others appear again with their next attempt.
+#[derive(Debug)]
+pub(crate) struct ScopedError {
+    errors: TaskErrors,
+    task: &'static str,
+    has_failed: AtomicBool,
+}
+
+impl ScopedError {
+    pub(crate) fn fail(&self, error: impl Display) {
+        self.errors.fail(self.task, error);
+        self.has_failed.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn clear(&self) {
+        if self.has_failed.swap(false, Ordering::Relaxed) {
+            self.errors.clear(self.task);
+        }
+    }
+}
+
+impl Drop for ScopedError {
+    fn drop(&mut self) {
+        self.clear();
     }
 }
 

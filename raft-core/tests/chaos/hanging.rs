@@ -31,6 +31,24 @@ async fn a_leader_whose_disk_hangs_makes_way_for_a_member_whose_disk_does_not() 
     assert_eq!(cluster.agree_on(|id| ledgers.commands(id)).await.len(), 1);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_follower_reports_its_disk_for_as_long_as_that_hangs() {
+    simulate_on_this_thread();
+    let ledgers = Ledgers::default();
+    let cluster = Cluster::of(3).log(LogKind::Simulated).start(move |id, _| ledgers.open(id)).await;
+    let leader = cluster.leader().await;
+    let hung = leader % 3 + 1;
+    let error = |id| cluster.node(id).task_errors().all()["disk"].clone();
+
+    cluster.set_write_time(hung, None);
+    propose(&cluster, leader, "meanwhile").await;
+    cluster.wait("the report", || error(hung).is_some_and(|it| it.contains("hangs"))).await;
+    assert_eq!(error(leader), None);
+
+    cluster.set_write_time(hung, Some(Duration::ZERO));
+    cluster.wait("the end of the report", || error(hung).is_none()).await;
+}
+
 /// Otherwise, a follower whose log fails while it removes old entries would stay, and follow none.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_ends_when_its_log_has_failed_although_it_writes_nothing() {

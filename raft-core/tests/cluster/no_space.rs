@@ -160,10 +160,16 @@ async fn a_follower_without_room_for_a_snapshot_goes_on_and_takes_it_when_there_
     assert_eq!(cluster.node(away).status().role, Role::Follower);
     assert!(room(&rooms, away).free_bytes() > 2 * MIB);
 
+    // The error moves with the leadership.
+    let reports = |id| cluster.node(id).task_errors().is_failing("snapshot-transfer");
+    until("the error at the next leader", async || reports(next.unwrap()) && !reports(leader))
+        .await;
+
     room(&rooms, away).clear();
     commands.extend(cluster.propose_many(away, "after", 5).await);
     cluster.agree_on(&commands).await;
     assert_eq!(cluster.kept(away).with(|held| held.restores), 1);
+    until("the end of the error", async || !reports(next.unwrap())).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -371,3 +371,18 @@ async fn a_cluster_that_lost_its_majority_goes_on_from_one_member_that_others_jo
     );
     assert_eq!(fleet.node(2).lineage_id(), lineage);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_cannot_answer_sweeps_reports_that_and_serves() {
+    let taken = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let address = taken.local_addr().unwrap();
+    let mut fleet = Fleet::prepare(1, 1).await;
+    fleet.adjust = Box::new(move |_, config| {
+        config.assembly.as_mut().unwrap().answer_sweeps_at = Some(address);
+    });
+    fleet.start_all().await;
+    fleet.replicate(0, "served").await;
+
+    let error = fleet.node(0).task_errors().all()["discovery"].clone().unwrap();
+    assert!(error.contains(&address.to_string()), "{error}");
+}

@@ -74,10 +74,8 @@ pub(crate) fn prepare_telemetry(
 }
 
 async fn export_metrics(exporter: Option<&Exporter>, manager: &Manager) -> Infallible {
-    match exporter {
-        Some(exporter) => exporter.export_metrics(|| manager.metrics()).await,
-        None => std::future::pending().await,
-    }
+    let Some(exporter) = exporter else { return std::future::pending().await };
+    exporter.export_metrics_reporting(|| manager.metrics(), manager.node().task_errors()).await
 }
 
 /// Ends the process during its start, which may take longer than a supervisor waits. No client has
@@ -97,6 +95,8 @@ fn abandon_start(config: &ManagerConfig, development: Option<Development>) -> ! 
 
 fn listen_in_socket_dir(manager: &Manager, settings: &Settings) {
     if let Some(Err(error)) = settings.socket_dir.as_ref().map(|it| manager.listen_in(it)) {
+        let said = format!("failed to create it in --socket-dir: {error}");
+        manager.node().task_errors().fail("admin-socket", said);
         tracing::warn!(
             %error,
             "failed to create the admin socket in --socket-dir; check that the directory \

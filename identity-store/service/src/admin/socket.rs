@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use raft_core::metric::TaskErrors;
 pub(crate) use raft_core_ops::admin::socket::listen;
 use raft_core_ops::admin::socket::{self, AdminError, channel};
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
@@ -34,7 +35,12 @@ pub async fn connect_clock(data_dir: &Path) -> Result<ClockServiceClient<Channel
 }
 
 /// Serves the owner's commands until `stop` is cancelled.
-pub(crate) async fn serve(listener: UnixListener, admin: AdminHandle, stop: CancellationToken) {
+pub(crate) async fn serve(
+    listener: UnixListener,
+    admin: AdminHandle,
+    errors: TaskErrors,
+    stop: CancellationToken,
+) {
     let services = Routes::new(admin.for_owner())
         .add_service(admin.for_trust())
         .add_service(admin.for_backups())
@@ -42,6 +48,7 @@ pub(crate) async fn serve(listener: UnixListener, admin: AdminHandle, stop: Canc
         .add_service(admin.for_backup_streams())
         .add_service(admin.for_clock());
     if let Err(error) = socket::serve(listener, services, stop).await {
+        errors.fail("admin-socket", &error);
         tracing::warn!(
             target: LOG, %error,
             "the admin socket failed; restart the manager to use admin commands"

@@ -34,7 +34,7 @@ pub(super) fn start(
     admin.attach(edge.clone(), compactor, config.node.data_dir.clone());
     match socket::listen(&config.node.data_dir) {
         Ok(listener) => {
-            let serving = socket::serve(listener, admin, stop.clone());
+            let serving = socket::serve(listener, admin, errors.clone(), stop.clone());
             tasks.spawn_finite("administration", serving);
         }
         // Some file systems have no sockets.

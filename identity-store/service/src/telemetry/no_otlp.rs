@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 
+use raft_core::metric::TaskErrors;
 use tracing_subscriber::layer::Identity;
 
 /// Connection to a collector, which this build cannot have.
@@ -20,6 +21,15 @@ impl Exporter {
 
     /// Cannot be called.
     pub async fn export_metrics(&self, _page: impl Fn() -> Option<String>) -> Infallible {
+        match *self {}
+    }
+
+    /// Cannot be called.
+    pub async fn export_metrics_reporting(
+        &self,
+        _page: impl Fn() -> Option<String>,
+        _errors: &TaskErrors,
+    ) -> Infallible {
         match *self {}
     }
 

@@ -20,6 +20,7 @@ use opentelemetry_proto::tonic::metrics::v1::{
 };
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_sdk::trace::SdkTracerProvider;
+use raft_core::metric::TaskErrors;
 use raft_core_metrics::{Family, Kind, Series};
 use tonic::transport::{Channel, Endpoint};
 use tracing::Subscriber;
@@ -80,9 +81,17 @@ impl Exporter {
 
     /// Exports the metrics of `page` at once, and then every 15 seconds.
     pub async fn export_metrics(&self, page: impl Fn() -> Option<String>) -> Infallible {
+        self.export_metrics_reporting(page, &TaskErrors::default()).await
+    }
+
+    /// Like [`export_metrics`](Self::export_metrics), and reports failures as the task `otlp`.
+    pub async fn export_metrics_reporting(
+        &self,
+        page: impl Fn() -> Option<String>,
+        errors: &TaskErrors,
+    ) -> Infallible {
         let (mut ticks, started) = (tokio::time::interval(INTERVAL), unix_ns());
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut is_failing = false;
         loop {
             ticks.tick().await;
             let metrics = convert(&page().unwrap_or_default(), (started, unix_ns()));
@@ -95,20 +104,16 @@ impl Exporter {
             let mut collector =
                 metrics_service_client::MetricsServiceClient::new(self.channel.clone());
             let sent = collector.export(ExportMetricsServiceRequest { resource_metrics }).await;
-            match (&sent, std::mem::replace(&mut is_failing, sent.is_err())) {
-                (Err(status), false) => {
-                    tracing::warn!(
-                        target: LOG, error = status.message(),
-                        "failed to export metrics to the OTLP collector; will retry at the next \
-                         interval"
-                    );
-                }
-                (Ok(_), true) => {
-                    tracing::info!(
-                        target: LOG, "exporting metrics to the OTLP collector works again"
-                    )
-                }
-                _ => {}
+            let sent = sent.map_err(|status| status.message().to_owned());
+            if sent.is_ok() && errors.is_failing("otlp") {
+                tracing::info!(target: LOG, "exporting metrics to the OTLP collector works again");
+            }
+            if let Some(error) = errors.record("otlp", "export metrics to the collector", &sent) {
+                tracing::warn!(
+                    target: LOG, error,
+                    "failed to export metrics to the OTLP collector; will retry at the next \
+                     interval"
+                );
             }
         }
     }

@@ -58,6 +58,9 @@ where
     if first.prev_log_id.is_none() {
         Box::pin(seed::before_first_entry(bulk, first.vote)).await?;
     }
+
+    // The member needs no snapshot any more, even if another client has sent it.
+    bulk.snapshot_error.clear();
     replicate(bulk, first, input).await
 }
 

@@ -59,6 +59,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             metrics,
             bulk: None,
             owes_hello: Arc::default(),
+            snapshot_error: Arc::new(self.0.observer.task_errors.scoped("snapshot-transfer")),
         };
         MemberNetwork { bulk: peer.for_bulk(), peer, heartbeats: None }
     }

@@ -22,6 +22,7 @@ use crate::consensus::replication::clocks::MemberClocks;
 use crate::consensus::types::TypeConfig;
 use crate::consensus::wire::Malformed;
 use crate::membership::client::{MemberClient, RaftClient, raft_client};
+use crate::runtime::task_errors::ScopedError;
 use crate::storage::snapshot::offer::SnapshotOffers;
 use crate::telemetry::event::Event;
 use crate::telemetry::metrics::Rpc;
@@ -105,6 +106,9 @@ pub(crate) struct PeerClient {
     /// Whether the types are yet to be compared. The member may run another build than at its last
     /// hello, so a new leader greets it again before it sends entries.
     pub(crate) owes_hello: Arc<AtomicBool>,
+    /// Why the member gets no snapshot. openraft drops the client, and with it the error, when the
+    /// member is removed or this node stops leading.
+    pub(crate) snapshot_error: Arc<ScopedError>,
 }
 
 /// Error of a failed call, as openraft expects it.

@@ -45,7 +45,10 @@ pub(crate) async fn send(
             "failed to send a snapshot; will retry. If this repeats, see `error` and that \
              member's log"
         );
+        let said = format!("failed to send a snapshot to member {}: {error}", peer.id);
+        peer.snapshot_error.fail(said);
     })?;
+    peer.snapshot_error.clear();
     if sent.vote <= vote {
         sending.finish();
     }

@@ -155,6 +155,18 @@ mod otlp {
         trace::ExportTraceServiceResponse
     );
 
+    #[test]
+    fn status_reports_a_collector_that_does_not_answer() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let endpoint = format!("http://{}", silent.local_addr().unwrap());
+        let development = Development::start(&["--otlp-endpoint", &endpoint]);
+        telegraph_test_support::eventually("the report", || {
+            let status = program(&["status", "--data-dir"]).arg(&development.data).output();
+            text(&status.unwrap().stdout).contains("failed to export metrics").then_some(())
+        });
+        development.wait_until_ready();
+    }
+
     #[tokio::test(flavor = "multi_thread")]
     async fn a_collector_receives_metrics_and_the_spans_of_requests() {
         let incoming = TcpIncoming::bind("127.0.0.1:0".parse().unwrap()).unwrap();
