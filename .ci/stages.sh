@@ -22,6 +22,8 @@ stage_format() {
 stage_lint() {
   need_compiler
   [[ ${RUSTC_WORKSPACE_WRAPPER:-} == "$PWD/.ci/clippy" ]] || missing clippy
+  # The compiler's allocator then takes huge pages and keeps them, which spares most page faults.
+  export MALLOC_CONF=thp:always,metadata_thp:always,dirty_decay_ms:-1
   cargo build --locked --all-targets
   # That leaves out the suites that `cargo test` does not build.
   cargo build --locked --test '*'
