@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use raft_core::error::StopReason;
 use raft_core_ops::admin::membership;
+use raft_core_ops::admin::status::HAS_NO_CLUSTER;
 use telegraph_proto::admin::admin_service_server::{AdminService, AdminServiceServer};
 use telegraph_proto::admin::{
     Account, AccountPage, Caller, ChangeAccountRequest, ChangeReply, ChangeRequest, ClusterStatus,
@@ -88,6 +89,9 @@ impl Administration {
         match self.caller {
             CallerKind::Manager if !is_manager() && is_removed() => {
                 Err(Status::failed_precondition(WAS_REMOVED))
+            }
+            CallerKind::Manager if !is_manager() && node.members().voters.is_empty() => {
+                Err(Status::failed_precondition(HAS_NO_CLUSTER))
             }
             CallerKind::Manager if !is_manager() => Err(Status::failed_precondition(
                 "request refused: the caller is not a manager of this cluster. The caller is the \

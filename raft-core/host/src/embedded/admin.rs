@@ -102,6 +102,7 @@ impl Admin {
         match self.is_for_owner || caller.is_some_and(|it| node.knows(it.node_id, &it.incarnation))
         {
             true => Ok(replica),
+            false if node.members().voters.is_empty() => Err(refused(status::HAS_NO_CLUSTER)),
             false => Err(refused(
                 "request refused: the node on which you ran the command is not known as a member \
                  there; compare `status` on both nodes",

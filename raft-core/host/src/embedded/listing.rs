@@ -50,6 +50,11 @@ impl BackupFlags {
         }
 
         if let Some(ending) = rewound.ending() {
+            let base = rewound.base.display();
+            let _ = writeln!(
+                stderr(),
+                "Starting from {base}; earlier commands need an earlier backup."
+            );
             let _ = writeln!(stderr(), "{ending}");
         }
         Ok(Some(rewound.plain))

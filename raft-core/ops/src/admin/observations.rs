@@ -117,7 +117,10 @@ fn rollback(node: &Node) -> Option<Check> {
 
 fn versions(node: &Node) -> Option<Check> {
     let build = node.stored_versions().filter(|it| it.build > 1)?.build;
-    let older = node.members().voters.into_iter().filter(|it| it.readable_version < build);
+    // Just after a restore or an upgrade, this node's own record is not yet corrected.
+    let own = node.status().node_id;
+    let others = node.members().voters.into_iter().filter(|it| it.member.id != own);
+    let older = others.filter(|it| it.readable_version < build);
     let older = Vec::from_iter(older.map(|it| it.member.name));
     let detail = format!(
         "commands of VERSION {build} are refused until these voters are upgraded: {}",

@@ -15,6 +15,10 @@ use crate::admin::rivals::{Neighbourhood, RIVAL, Rival, survey};
 use crate::clock::unix_ms;
 use crate::program::Program;
 
+/// What a node without a cluster answers when a member asks for its status.
+pub const HAS_NO_CLUSTER: &str =
+    "it runs, but has joined no cluster; run `health` there for the reason";
+
 /// Shortest time to wait for another node, which may be busy or farther than configured.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 

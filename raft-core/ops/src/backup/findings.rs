@@ -44,6 +44,8 @@ pub(super) struct Findings {
     pub(super) stored: Option<BackupName>,
     /// Present while this node has to archive the log.
     pub(super) archived: Option<Archived>,
+    /// Index up to which this node has last completed the archived log, in any role.
+    pub(super) logged_index: u64,
     /// Operators who wait for a backup.
     pub(super) requests: Requests,
 }

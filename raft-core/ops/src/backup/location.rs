@@ -53,10 +53,11 @@ pub(super) fn veto(
         Ok(false) => None,
         Ok(true) => Some(format!(
             "{shown} holds backups, so no new, empty cluster is formed (--wait-for-restore). If \
-             the data still exists, mount it or start the {noun}s that have it. If it is lost, \
-             choose a backup with `{command} backups {shown}`, stop one waiting {noun}, empty its \
-             data directory, and run `{command} restore FILE` there. To begin without the old \
-             data, move the backups away"
+             the data still exists, mount it or start the {noun}s that have it; if they run, \
+             correct this {noun}'s --discovery-host. If the data is lost, choose a backup with \
+             `{command} backups {shown}`, stop one waiting {noun}, empty its data directory, and \
+             run `{command} restore FILE` there. To begin without the old data, move the backups \
+             away"
         )),
         Err(error) => Some(format!(
             "no new cluster is formed until {kind} can be read (--wait-for-restore): {error}"

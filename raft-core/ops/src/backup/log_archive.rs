@@ -89,6 +89,20 @@ impl LogArchive<'_> {
         }
     }
 
+    /// Waits for the pieces up to the node's last backup, which it stores right after that backup.
+    /// A failure only ends the wait: the backup is whole without them, and `status` reports it.
+    pub(super) async fn reach_backup(&self) {
+        let index = self.archive.findings().stored.as_ref().map_or(0, |it| it.last.index);
+        let end = Instant::now() + PIECE_TIMEOUT;
+        while self.archive.findings().logged_index < index {
+            if Instant::now() > end || self.node.task_errors().is_failing(self.archive.tasks().log)
+            {
+                return;
+            }
+            sleep(TICK / 10).await;
+        }
+    }
+
     fn circumstances(&self) -> Circumstances {
         Circumstances {
             term: self.node.status().term,
@@ -193,6 +207,7 @@ impl LogArchive<'_> {
 
         // Pieces are worth nothing without their backup.
         if !cursor.chains.is_empty() {
+            self.archive.findings().logged_index = cursor.last.index;
             if let Some(archived) = &mut self.archive.findings().archived {
                 *archived = Archived { index: cursor.last.index, was_current };
             }

@@ -223,7 +223,12 @@ impl BackupPlan {
         for (archive, outcome) in self.locations().zip(outcomes) {
             let location = archive.schedule.directory.display();
             match outcome {
-                Ok(file) => files.push(file.display().to_string()),
+                Ok(file) => {
+                    files.push(file.display().to_string());
+                    if let Some(every) = archive.log_every {
+                        LogArchive { archive, node, every }.reach_backup().await;
+                    }
+                }
                 Err(why) => failures.push(format!("no backup was made in {location}: {why}")),
             }
         }

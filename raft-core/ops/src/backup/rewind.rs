@@ -26,7 +26,7 @@ const AHEAD: usize = 8;
 pub struct Rewound {
     pub plain: PlainFile,
     /// The backup with which it begins.
-    pub(crate) base: PathBuf,
+    pub base: PathBuf,
     /// Present if a moment was given.
     pub(crate) reached: Option<Reached>,
     /// Time up to which the log of its history is archived, if that was looked at.

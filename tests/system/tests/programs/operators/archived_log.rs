@@ -144,3 +144,20 @@ fn a_log_that_was_purged_meanwhile_begins_another_chain() {
         "is missing",
     );
 }
+
+#[test]
+fn a_scheduled_backup_returns_only_with_the_log_before_it() {
+    let site = &Site::new(Kind::Host);
+    let plan = "--backup-dir b --backup-every 360d --backup-log-every 1h";
+    let node = site.serve(0, &format!("{} {plan}", site.alone(0, 1)));
+    site.comes_to("status", 0, "the newest backup in b");
+    for name in ["alice", "bob"] {
+        site.write("https", name);
+        site.ends("backup --scheduled", 0, "");
+    }
+    drop(node);
+
+    let (first, _) = files(site, Position::default());
+    site.ends(&format!("log --backup {first} --latest"), 0, "bob");
+    site.ends("log --backup b --latest", 0, "earlier commands need an earlier backup");
+}
