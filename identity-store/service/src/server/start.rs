@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use identity_store::{Command, IdentityReader, IdentityStore};
+use raft_core::metric::TaskErrors;
 use raft_core::offline::rejoin;
 use raft_core::{Node, NodeBuilder};
 use raft_core_discovery::Responder;
@@ -62,7 +63,8 @@ pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerE
         data_dir::forget_removal(directory);
         let started = CancellationToken::new();
         if is_alone && let Ok(listener) = socket::listen(directory) {
-            tokio::spawn(socket::serve(listener, AdminHandle::default(), started.clone()));
+            let errors = TaskErrors::default();
+            tokio::spawn(socket::serve(listener, AdminHandle::default(), errors, started.clone()));
         }
         let starting = started.drop_guard();
         let (store, reader) = IdentityStore::open_lazily(&directory.join(data_dir::VIEW), lineage)?;
