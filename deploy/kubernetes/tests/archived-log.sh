@@ -59,8 +59,6 @@ case_any_position() {
   local round first count lost place position process
   echo "SEED=$SEED"
   RANDOM=$SEED
-  # This case keeps the processors busy, and the managers of the others hash passwords at a low priority.
-  renice -n 19 -p $$
   numbers certs init
   start_numbers 1 2 3
   eventually backup_with numbers "$url" 0

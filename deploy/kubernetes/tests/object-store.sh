@@ -213,7 +213,11 @@ fi
 
 programs=$(realpath "$1") cases=("${@:2}") work=$(mktemp -d) status=0
 trap 'jobs -pr | xargs --no-run-if-empty kill -KILL; wait; rm -rf "$work"' EXIT
-((${#cases[@]})) || mapfile -t cases < <(compgen -A function case_ | cut -d _ -f 2-)
+if ((${#cases[@]} == 0)); then
+  # This case keeps the processors busy, and the managers of the others hash passwords at a low priority.
+  "$0" "$programs" any_position || status=1
+  mapfile -t cases < <(compgen -A function case_ | cut -d _ -f 2- | grep -vx any_position)
+fi
 declare -A process
 for name in "${cases[@]}"; do
   mkdir "$work/$name"
