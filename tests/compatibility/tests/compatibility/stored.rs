@@ -244,6 +244,11 @@ fn answer(site: &Site, question: &str) -> Value {
         ("SHA256", file) => {
             json!(hex::encode(Sha256::digest(fs::read(site.root.join(file)).unwrap())))
         }
+        // This command waits only briefly for the managers, whatever its --timeout.
+        (_, "whoami") => telegraph_test_support::eventually("an answer about the session", || {
+            Some(site.ask(question))
+                .filter(|it| it["session"]["why"] != "the server is unreachable")
+        }),
         _ => site.ask(question),
     }
 }
