@@ -26,7 +26,7 @@ use telegraph_client::profile::Profile;
 use telegraph_proto::account::Username;
 use telegraph_proto::key_log::entry;
 use telegraph_proto::rest::Base64;
-use telegraph_service::testing::{PATIENCE, Process, shown, wait_until};
+use telegraph_service::testing::{PATIENCE, Process, eventually, shown, wait_until};
 
 use crate::site::Site;
 use crate::site::programs::Programs::New;
@@ -245,7 +245,7 @@ fn answer(site: &Site, question: &str) -> Value {
             json!(hex::encode(Sha256::digest(fs::read(site.root.join(file)).unwrap())))
         }
         // This command waits only briefly for the managers, whatever its --timeout.
-        (_, "whoami") => telegraph_test_support::eventually("an answer about the session", || {
+        (_, "whoami") => eventually("an answer about the session", || {
             Some(site.ask(question))
                 .filter(|it| it["session"]["why"] != "the server is unreachable")
         }),
