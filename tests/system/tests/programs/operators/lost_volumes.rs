@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use telegraph_test_support::{Terminal, eventually};
+use telegraph_test_support::{Terminal, eventually, shown};
 
 use crate::operators::site::{Kind, Site, with_both};
 
@@ -38,6 +38,23 @@ fn no_cluster_forms_beside_backups_and_the_waiting_nodes_join_the_restored_one()
         for node in ["n0", "n1"] {
             site.comes_to(&format!("status --data-dir {node}"), 0, "n2");
         }
+    });
+}
+
+#[test]
+fn status_says_that_an_emptied_member_has_joined_no_cluster() {
+    with_both(|site| {
+        let _voter = site.serve(0, &site.flags(0, 1));
+        let standby = site.serve(1, &format!("{} --never-votes true", site.flags(1, 1)));
+        site.comes_to("health --data-dir n1", 0, "");
+        site.lose(1, standby);
+
+        // It looks for the others where nobody listens.
+        let astray = format!("{} --discovery-host {}", site.alone(1, 3), site.raft[2]);
+        let _emptied = site.serve(1, &astray);
+        eventually("the reason in the voter's status", || {
+            shown(&site.command("status").output().unwrap()).find("has joined no cluster")
+        });
     });
 }
 
