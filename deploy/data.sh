@@ -269,6 +269,9 @@ compare_history() {
     volume compare "$path" --backup-dir /backups
 }
 
+# Succeeds if the program has to choose the files, for a moment or for the newest state of a place.
+needs_choice() { ((${#moment[@]})) || [[ -n $wants_newest ]]; }
+
 locate_here() {
   file=$(realpath "$file")
   if [[ -f $file ]] && ((${#moment[@]})); then
@@ -282,7 +285,7 @@ locate_here() {
 
 locate_in_bucket() {
   [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || refuse "the stack has no bucket: give deploy/up.sh --backup-url and --s3 first"
-  if ((${#moment[@]})); then
+  if needs_choice; then
     managers_job "${receiver[@]}" "$tool" volume pack "$file" /files/fetched "${moment[@]}"
   else
     managers_job "$(this_host)" "$tool" volume compare "$file"
@@ -298,7 +301,7 @@ locate_at_host() {
   holder=$(host_named "${file%%:*}")
   sender=("$holder" --user 0)
 
-  if ((${#moment[@]})); then
+  if needs_choice; then
     job "${sender[@]}" --mount "$(backups_mount)" "$tool" volume pack "$path" "$bundle" "${moment[@]}"
     carry "$bundle" /files/fetched --remove
   elif [[ -n $identity || ${words[0]} == try-restore ]]; then
@@ -314,7 +317,7 @@ locate_at_host() {
 # Lets `sender` have at `path` what `file` and `moment` need. It may be encrypted, or a bundle.
 gather() {
   receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$scratch/fetched")")
-  if [[ -f $file || (-d $file && ${#moment[@]} -gt 0) ]]; then
+  if [[ -f $file ]] || { [[ -d $file ]] && needs_choice; }; then
     locate_here
   elif [[ $file == s3://* ]]; then
     locate_in_bucket
@@ -340,12 +343,13 @@ base_of_bundle() {
 
 try_restore() {
   local base
-  [[ -f $file || $file == *.backup || $file == *.backup.age ]] || ((${#moment[@]})) || moment=(--latest)
+  [[ -f $file || $file == *.backup || $file == *.backup.age ]] || ((${#moment[@]})) || wants_newest=yes
   gather
   base=$(base_of_bundle)
   if [[ -n $base ]]; then
     # The joined file has the time of its last command. --max-age needs that of the full backup's name.
     mkdir "$scratch/${base%/*}"
+    [[ -z $wants_newest ]] || moment=(--latest)
     open_here volume fetch "$path" "/tmp/$base"
     path=/tmp/$base identity='' moment=()
   fi
@@ -384,7 +388,7 @@ recover() {
   [[ -z ${TELEGRAPH_BACKUP_RECIPIENTS:-} ]] || job "$holder" --mount "$(backups_mount)" "$tool" volume discard "$copy"
 }
 
-words=() moment=() from='' identity='' max_age='' is_confirmed='' accepts_loss='' replicas='' only=''
+words=() moment=() wants_newest='' from='' identity='' max_age='' is_confirmed='' accepts_loss='' replicas='' only=''
 while (($#)); do
   case $1 in
     --from) from=${2:?--from needs a host, a manager or a cluster}; shift ;;

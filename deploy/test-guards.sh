@@ -173,7 +173,7 @@ END
   local try=("$work/trial/data.sh" try-restore --max-age 26h --identity "$work/key")
   echo key >"$work/key"
   ends 0 "/tmp/$packed --identity - --latest <key>.*backups /tmp/$packed --try-restore --max-age=26h <>$" "${try[@]}" s3://bucket
-  ends 0 'backups /files/trial --try-restore --max-age=26h --identity - --latest <key>$' "${try[@]}" "$work/trial"
+  ends 0 'backups /files/trial --try-restore --max-age=26h --identity - <key>$' "${try[@]}" "$work/trial"
   ends 2 'only try-restore' "$work/data.sh" restore s3://bucket --latest --max-age=26h
 }
 

@@ -230,10 +230,13 @@ drill_bad_hour() {
   own_stack bad-hour
   local position place earlier newest key=(--identity "$created/archive/identity")
   "$deploy/up.sh" --no-people --managers 1
+  place=$(host_name "$(this_host)"):/backups
+  back_up_now
+  says "restores, but has no data" "$deploy/data.sh" try-restore "$place"
+
   start_minio "$created/archive" http "$(gateway_of docker_gwbridge)"
   "$deploy/up.sh" --no-people --backup-url "$bucket" --s3 "$created/archive/s3.env" --backup-recipients "$recipient" \
     --backup-log-every 1s
-  place=$(host_name "$(this_host)"):/backups
   earlier=$(back_up_now)
   bring_online alice
   remove container "$people" --all

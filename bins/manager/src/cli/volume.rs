@@ -123,8 +123,7 @@ pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
             }
         }
         VolumeCommand::Pack { source, file, moment } => {
-            let moment = moment.get().context("give --before, --until or --latest")?;
-            bundle::pack(&source, moment, &file).await?;
+            bundle::pack(&source, moment.get(), &file).await?;
         }
         VolumeCommand::Discard { file } => fs::remove_file(file)?,
         VolumeCommand::Check { file } => {

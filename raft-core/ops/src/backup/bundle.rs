@@ -16,18 +16,27 @@ use crate::backup::encryption::Identity;
 use crate::backup::inventory::BackupName;
 use crate::backup::piece::PieceName;
 use crate::backup::rewind::{Rewound, check_no_gap};
-use crate::backup::shelf::{Route, is_location};
+use crate::backup::shelf::{Route, is_location, or_newest};
 use crate::backup::source::{self, BUNDLE_MAGIC, Input};
 use crate::cli::output::{line, warning};
 
 /// More than the longest size and name.
 const LINE_BYTES: u64 = 256;
 
-/// Creates a bundle with all that a moment needs, as far as the names show that.
-pub async fn pack(source: &Path, moment: Moment, file: &Path) -> Result<()> {
-    let Some(Route { shelf, history, bases }) = Route::find(source, moment).await? else {
-        return Input::open(source).await?.save(None, file.into()).await;
-    };
+/// Creates a bundle with all that a moment needs, as far as the names show that. Without a
+/// moment, it takes the newest state of a location. A backup without an archived log is only copied.
+pub async fn pack(source: &Path, moment: Option<Moment>, file: &Path) -> Result<()> {
+    let (source, moment) = or_newest(source, moment).await?;
+    if let Some(moment) = moment
+        && let Some(route) = Route::find(&source, moment).await?
+    {
+        return pack_route(route, moment, file).await;
+    }
+    Input::open(&source).await?.save(None, file.into()).await
+}
+
+async fn pack_route(route: Route, moment: Moment, file: &Path) -> Result<()> {
+    let Route { shelf, history, bases } = route;
     // The first backup may turn out to be just after a time, and only the key can show that.
     let base = bases.iter().find(|it| moment.includes(it.last.index, it.time_unix_ms + 1000));
     let base = base.or(bases.last()).context("there is no backup")?;

@@ -35,6 +35,21 @@ pub(crate) fn is_location(source: &Path) -> bool {
     source.is_dir() || (is_url(source) && !is_backup(source))
 }
 
+/// Returns the source and moment to restore. A location without a moment stands for its newest
+/// state, whether or not that has an archived log.
+pub(crate) async fn or_newest(
+    source: &Path,
+    moment: Option<Moment>,
+) -> Result<(PathBuf, Option<Moment>)> {
+    if moment.is_some() || !is_location(source) {
+        return Ok((source.into(), moment));
+    }
+    match Shelf::list(source).await?.newer_loose_backup() {
+        Some(file) => Ok((file.clone(), None)),
+        None => Ok((source.into(), Some(Moment::Latest))),
+    }
+}
+
 impl Shelf {
     /// May block.
     pub(crate) async fn list(location: &Path) -> Result<Shelf> {

@@ -6,17 +6,16 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
-use raft_core::offline::join::Moment;
 
 use crate::backup::catalogue::{Backup, Content};
 use crate::backup::encryption::Identity;
 use crate::backup::inventory::BackupName;
 use crate::backup::moment::{MOMENT, MomentFlags};
 use crate::backup::rewind::Rewound;
-use crate::backup::shelf::{Shelf, is_location};
-use crate::backup::source::room_for_copy;
+use crate::backup::shelf::or_newest;
+use crate::backup::source::{doubt, room_for_copy};
 use crate::backup::trial::{self, Load};
-use crate::cli::output::result;
+use crate::cli::output::{result, warning};
 use crate::clock::{stamp, unix_ms};
 use crate::commands::backup::describe;
 use crate::commands::particulars::Particulars;
@@ -53,17 +52,11 @@ impl TrialFlags {
         identity: Option<Identity>,
         as_json: bool,
     ) -> Result<ExitCode> {
-        let mut source = path.to_owned();
-        let mut moment = self.moment.get();
-        if moment.is_none() && is_location(path) {
-            match Shelf::list(path).await?.newer_loose_backup() {
-                Some(file) => source.clone_from(file),
-                None => moment = Some(Moment::Latest),
-            }
-        }
-
+        let (source, moment) = or_newest(path, self.moment.get()).await?;
         let room = room_for_copy(&source);
         let rewound = Rewound::of(&source, moment, identity, &room).await?;
+        doubt(&rewound.base, false).await.iter().for_each(|it| warning(it));
+
         let file = &rewound.plain.path;
         let mut backup = Backup::read(file, of.content)?.named(&rewound.base);
         if matches!(backup.content, Content::Foreign(_) | Content::Fenced(_)) {
@@ -96,6 +89,8 @@ impl TrialFlags {
 
         let mut json = describe(&backup.file, &backup.summary);
         json["content"] = backup.content.to_string().into();
+        let unchecked = rewound.reached.and_then(|it| it.unchecked);
+        json["replies_unchecked_until"] = unchecked.map(|it| it.to_string()).into();
         let ending =
             rewound.ending().unwrap_or(format!("The state ends at {}.", backup.summary.last));
         result(as_json, &json, &format!("{backup} restores. {ending}"));

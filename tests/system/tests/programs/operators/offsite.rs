@@ -115,6 +115,7 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         let empty = all.iter().filter_map(|it| it["file"].as_str()).find(|it| *it != good).unwrap();
         let restore = |nth, file: &str| format!("restore {file} {}", site.alone(nth, 1));
         site.ends(&(restore(2, empty) + " --identity key"), 0, "ANOTHER HISTORY");
+        site.ends(&format!("backups {empty} --try-restore --identity key"), 1, "ANOTHER HISTORY");
         site.ends(&restore(1, &good), 1, "--identity");
         let said = site.ends(
             &(restore(1, &good) + " --identity key"),
@@ -176,6 +177,11 @@ fn status_tells_of_failing_backups_and_of_the_end_of_their_encryption() {
         site.ends("status", 0, "backups are not encrypted");
         site.ends("backups b --try-restore --max-age 1h", 0, "restores");
         site.ends("backups b --try-restore --max-age 1ms", 1, "outside --max-age");
+        site.ends("backups b --try-restore --json", 0, r#""replies_unchecked_until":null"#);
+        if site.kind == Kind::Manager {
+            site.ends("volume pack b newest", 0, "");
+            site.ends("backups newest --try-restore --max-age 1h", 0, "1 account");
+        }
         drop(node);
 
         let node = site.serve(0, &format!("{flags} --backup-recipients {PUBLIC}"));
