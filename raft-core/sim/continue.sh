@@ -92,7 +92,10 @@ power-losses() {
 }
 
 nemesis() {
-  NEMESIS_SEED=$1 tests/slow/nemesis.sh --release "$2" | tee "$output" || failed=1
+  # Programs that are already optimised need no second build.
+  local build=(--release)
+  [[ ! -v SHIPPED_PROGRAMS ]] || build=()
+  NEMESIS_SEED=$1 tests/slow/nemesis.sh "${build[@]}" "$2" | tee "$output" || failed=1
   grep -q 'cycle 1:' "$output"
 }
 
