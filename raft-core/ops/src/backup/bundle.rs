@@ -24,7 +24,7 @@ use crate::cli::output::{line, warning};
 const LINE_BYTES: u64 = 256;
 
 /// Creates a bundle with all that a moment needs, as far as the names show that. Without a
-/// moment, it takes the newest state of a location. A backup without an archived log is only copied.
+/// moment, it takes the newest state of a location. A backup without an archived log is copied.
 pub async fn pack(source: &Path, moment: Option<Moment>, file: &Path) -> Result<()> {
     let (source, moment) = or_newest(source, moment).await?;
     if let Some(moment) = moment
