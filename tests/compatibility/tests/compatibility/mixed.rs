@@ -265,10 +265,17 @@ fn under_load(site: &Site, prefix: &str, work: impl FnOnce() -> Vec<String>) -> 
 
 /// Makes a manager the leader, and waits until all follow it.
 fn lead(site: &Site, leader: usize) {
+    let mut transient = UNSETTLED.to_vec();
+    // These releases lack `--max-round-trip`. On a busy machine, their short timeouts can let
+    // another manager win the election that a transfer begins.
+    if !Old.has_key_log() {
+        transient.push("could not take over in time");
+    }
+
     let (name, data) = (leader.to_string(), site.system.data(leader));
     wait_until(&format!("manager {leader} leads"), PATIENCE, || {
         let transfer = ["transfer", &name, "--data-dir", text(&data)];
-        let done = retry_command(&UNSETTLED, || New.run("telegraph-manager", &transfer));
+        let done = retry_command(&transient, || New.run("telegraph-manager", &transfer));
         assert!(done.status.success(), "{}", shown(&done));
         (1..=3).all(|number| site.rest(number, "/cluster", "", None)["content"]["leader"] == leader)
     });
