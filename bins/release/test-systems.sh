@@ -19,8 +19,8 @@ macos() {
   crypto=target.$target.aws_lc_$(cargo pkgid aws-lc-sys | sed 's/.*@//; s/\./_/g')
   cargo check --locked --keep-going --target "$target" --workspace --lib --bins --examples \
     --exclude=telegraph-{benches,compatibility,features,system-tests} --exclude raft-core-sim \
-    --config "$crypto.rustc-cfg=['universal']" --config "$crypto.include=''" \
-    --config "target.$target.mimalloc.include_dir=''"
+    --config "$crypto.rustc-cfg=['universal', 'aws_lc_has_native_private_seed']" \
+    --config "$crypto.include=''" --config "target.$target.mimalloc.include_dir=''"
 }
 
 start_wine() {
