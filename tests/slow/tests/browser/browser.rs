@@ -11,7 +11,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::{Value, json};
 use telegraph_service::testing::Process;
 use telegraph_system_tests::site::link;
-use telegraph_test_support::comes_true;
+use telegraph_test_support::{comes_true, free_port};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
@@ -90,19 +90,22 @@ impl Browser {
 
     fn start(further_flags: &[&str]) -> Self {
         let (folder, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
+
+        // With port 0, the driver takes a free IPv6 port, and exits if that port is taken for IPv4.
+        let port = free_port();
         let mut command = Command::new("chromedriver");
-        command.arg("--port=0").env("TMPDIR", folder.path());
+        command.arg(format!("--port={port}")).env("TMPDIR", folder.path());
         let mut driver =
             command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("see faces.sh");
         let mut output = BufReader::new(driver.stdout.take().unwrap());
-        let line = (&mut output)
-            .lines()
-            .map(Result::unwrap)
-            .find(|it| it.contains("successfully"))
-            .unwrap();
+        let mut printed = String::new();
+        while !printed.contains("successfully") {
+            let length = output.read_line(&mut printed).unwrap();
+            assert!(length > 0, "chromedriver has not started:\n{printed}");
+        }
         std::thread::spawn(move || io::copy(&mut output, &mut io::sink()));
-        let address =
-            format!("http://127.0.0.1:{}", line.trim_matches(|it: char| !it.is_ascii_digit()));
+
+        let address = format!("http://127.0.0.1:{port}");
         let flags = [
             "--headless",
             "--no-sandbox",
