@@ -145,6 +145,9 @@ impl Bug {
             | Bug::UnnoticedRestore
             | Bug::CountedStarts
             | Bug::ForgottenStarts => "is committed, and only",
+            // openraft asserts that no leader contradicts a committed entry, which ends the run
+            // before the states can differ.
+            Bug::UnguardedCommits if cfg!(debug_assertions) => "<= self.committed()",
             Bug::LostCommand
             | Bug::RepeatedCommand
             | Bug::ReplicaDependentState
