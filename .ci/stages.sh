@@ -332,11 +332,12 @@ stage_journey() {
   TELEGRAPH_DEBIAN=$tools/debian timeout --kill-after 60 1500 deploy/test-journey.sh "$programs"
 }
 
-# `cargo test` opens only the data of the oldest and the newest release.
+# `cargo test` opens only the data of the oldest and the newest release, and not that of the ledger.
 stage_stored_data() {
   need_programs
   cargo build --locked --bins --examples
-  ALL_RELEASES=1 cargo test --locked --test compatibility stored::
+  tests/compatibility/build-ledger.sh . "${CARGO_TARGET_DIR:-target}/debug"
+  ALL_RELEASES=1 cargo test --locked --test compatibility -- --include-ignored stored:: --skip a_release_is_recorded
 }
 
 need_releases() {
@@ -360,6 +361,7 @@ stage_releases() {
   tests/compatibility/mixed.sh
   tests/slow/hosted.sh --find-bugs
   RELEASE=c4f96467 tests/slow/hosted.sh --upgrade
+  RELEASE=ef5b0b60 tests/slow/hosted.sh --upgrade
 }
 
 # Managers as processes on a network that is cut and renumbered.

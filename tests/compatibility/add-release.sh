@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Records in releases/COMMIT what a release stores and offers, from its own programs and sources.
-# Needs git, GNU tar and faketime, and the tools of the scripts in record/.
+# Needs git, GNU tar, faketime and sqlite3, and the tools of the scripts in record/.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 here=$PWD/tests/compatibility
 : "${1:?usage: add-release.sh COMMIT}"
-hash faketime
+hash faketime sqlite3
 cargo build --locked --bins --examples --test compatibility
 release=$("$here/build-release.sh" "$1")
 records=$here/releases/$(basename "$release")
@@ -13,6 +13,7 @@ if [[ -e $records ]]; then
   echo "$records exists, and the records of a release never change" >&2
   exit 1
 fi
+[[ ! -d $release/source/raft-core/host/examples/ledger ]] || "$here/build-ledger.sh" "$release/source" "$release/programs"
 mkdir -p "$records"
 trap 'rm -r "$records"' EXIT
 

@@ -9,6 +9,7 @@ mod credentials;
 mod formats;
 pub(crate) mod host;
 mod keys;
+mod ledger;
 mod library;
 pub(crate) mod members;
 mod record;

@@ -28,3 +28,7 @@ mod release_c4f9646 {
 mod release_ef5b0b6 {
     include!("../../../releases/ef5b0b6/api.rs");
 }
+
+mod release_cbcf5e5 {
+    include!("../../../releases/cbcf5e5/api.rs");
+}

@@ -15,8 +15,8 @@ use crate::site::{Site, steps};
 use crate::stored::members::{Kind, Members, NEVER};
 use crate::stored::records::{Records, remove};
 use crate::stored::{
-    answer, browser, credentials, formats, host, keys, library, remote, restore_managers, retries,
-    story,
+    answer, browser, credentials, formats, host, keys, ledger, library, remote, restore_managers,
+    retries, story,
 };
 
 /// Keys whose values are not stored: wording, and the circumstances of one run.
@@ -62,6 +62,7 @@ fn a_release_is_recorded() {
         pack(&records, "archive", retries::write_archive(Old).path());
         pack(&records, "credentials", credentials::write(Old).path());
         pack(&records, "library", library::write(Old).path());
+        pack(&records, "ledger", ledger::write(Old).path());
     }
     record_messenger(&records);
     record_members(&records, Kind::Typed);

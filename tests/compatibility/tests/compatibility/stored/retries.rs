@@ -145,6 +145,6 @@ fn ask(programs: Programs, root: &Path, command: &str) -> Value {
 }
 
 /// Splits a command line, in which `~` stands for `root`.
-fn words(root: &Path, command: &str) -> Vec<String> {
-    command.split(' ').map(|word| word.replace('~', text(root))).collect()
+pub(super) fn words(root: &Path, command: &str) -> Vec<String> {
+    command.split_whitespace().map(|word| word.replace('~', text(root))).collect()
 }
