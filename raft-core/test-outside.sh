@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the README's counter on the packages and on a git URL of the last commit: outside the checkout,
-# without our lock file or our stand-in for base2histogram. It needs port 7001.
+# without our lock file. It needs port 7001.
 #
 #   raft-core/test-outside.sh [DIRECTORY]     with the packages there, or with new ones from export.sh
 set -euo pipefail

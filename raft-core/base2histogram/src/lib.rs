@@ -1,9 +1,8 @@
 //! No-op replacement for the crate `base2histogram`: the same names without the data.
 //!
 //! The real crate fills 26 MiB of lookup tables for its first histogram. raft-core creates none, so
-//! embedders do not need this crate, but a `[patch]` that names it still works. This workspace uses
-//! it for raft-log in the bench `wal`. With its feature `runtime-stats`, openraft does not compile
-//! against this crate.
+//! neither embedders nor this workspace need this crate, but a `[patch]` that names it still works.
+//! With its feature `runtime-stats`, openraft does not compile against this crate.
 
 use std::fmt;
 use std::marker::PhantomData;

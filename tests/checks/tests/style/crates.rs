@@ -475,6 +475,17 @@ fn the_former_folder_of_a_library_can_be_used_beside_its_present_one() {
     assert!(root.join("bins/web/assets/icon.svg").is_file());
 }
 
+/// Cargo does not cap the lints of a path dependency, and a newer compiler may find more.
+#[test]
+fn no_lint_of_style_stops_a_build_outside_the_gate() {
+    for manifest in ["Cargo.toml", "benches/peers/Cargo.toml"] {
+        let text = fs::read_to_string(crate::root().join(manifest)).unwrap();
+        let lints = text.split_once("lints.rust]\n").unwrap().1.split("\n\n").next().unwrap();
+        let errors = Vec::from_iter(lints.lines().filter(|it| !it.ends_with(r#"= "warn""#)));
+        assert_eq!(errors, [r#"unsafe_code = "deny""#], "{manifest}");
+    }
+}
+
 #[test]
 fn a_new_crate_needs_a_rule() {
     assert_eq!(found(&["telegraph-novelty"], 1, &[]).len(), 1);
