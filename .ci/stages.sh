@@ -38,13 +38,13 @@ stage_scripts() {
   linted '*.py' | xargs --no-run-if-empty mypy --strict --cache-dir "$tools/mypy"
 }
 
-# The settings are those of a user who is not like us. No test may notice them.
+# The settings are those of a user who is not like us, on a large machine. No test may notice them.
 stage_tests() {
   need_compiler
   local nowhere=http://127.0.0.1:9
   # Cargo has fetched all that it needs before the proxy is set.
   cargo fetch --locked
-  env -u LC_ALL -u LC_MESSAGES LANG=es_ES.UTF-8 TZ='<+1345>-13:45' NO_COLOR=1 \
+  env -u LC_ALL -u LC_MESSAGES LANG=es_ES.UTF-8 TZ='<+1345>-13:45' NO_COLOR=1 TOKIO_WORKER_THREADS=32 \
     {http,https,all}_proxy=$nowhere {HTTP,HTTPS,ALL}_PROXY=$nowhere TELEGRAPH_PROXY=$nowhere \
     TELEGRAPH_JSON=on TELEGRAPH_LANGUAGE=es TELEGRAPH_{CONFIG,PROFILE,DATA_DIR,CA}=/nonexistent \
     TELEGRAPH_{TIMEOUT,LISTEN,MANAGER,LEASE}='not valid' cargo test --locked

@@ -35,6 +35,8 @@ impl Program {
     fn start() -> Self {
         let mut command = clean_command(env!("CARGO_BIN_EXE_telegraph-manager"));
         command.args(["serve", "--dev", "--rest-listen", "127.0.0.1:0", "--bcrypt-cost", "4"]);
+        // Each thread takes memory for its first request, whether or not the response is read.
+        command.env("TOKIO_WORKER_THREADS", "2");
         let mut child =
             Child(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
