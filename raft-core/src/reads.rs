@@ -17,6 +17,7 @@ pub(crate) mod queries;
 pub(crate) mod query_streams;
 mod shared_round;
 pub(crate) mod subscription;
+mod waiting_queries;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};

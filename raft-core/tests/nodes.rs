@@ -46,6 +46,7 @@ mod cluster {
     mod no_space;
     mod operator;
     mod promises;
+    mod query_turns;
     mod reads;
     mod rejoining;
     mod restarts;

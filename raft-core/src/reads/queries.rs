@@ -1,5 +1,6 @@
-//! Queries of remote clients: each waits for its level, and then for its turn. Turns run on the
-//! state machine's thread, unless the machine can be read while it applies commands.
+//! Queries: each waits for its level, and then for its turn. The queries of one remote stream share
+//! a turn, and so do those of this node's own callers. Turns run on the state machine's thread,
+//! unless the machine can be read while it applies commands.
 
 use std::collections::VecDeque;
 use std::error::Error as _;
@@ -17,12 +18,13 @@ use raft_core_types::schema::QueryTypes;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::tagged_answer::Result as Outcome;
 use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use crate::consensus::Engine;
 use crate::consensus::apply::machine::Machine;
 use crate::reads::query_streams::QueryStreams;
+use crate::reads::waiting_queries::{WaitingQueries, WaitingQuery};
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::tasks::panic_text;
 use crate::state_machine::OnDiskStateMachine;
@@ -32,7 +34,7 @@ use crate::types::start_options::StartOptions;
 /// Places for the queries of all clients: sixteen full streams, and at most 128 MiB.
 const PLACES: usize = 16 * WINDOW as usize;
 
-/// Time after which the queries of one stream give way to commands and other streams.
+/// Time after which the queries of one turn give way to commands and other queries.
 const TURN: Duration = Duration::from_millis(1);
 
 /// Turns at a time on a machine that can be read while it applies commands. Each takes one of
@@ -62,6 +64,7 @@ pub(crate) struct QueryRunner {
     /// Held while a turn is queued or runs. If turns run on the machine's thread, there is only
     /// one, so that commands wait for at most one.
     turns: Arc<Semaphore>,
+    waiting: WaitingQueries,
 }
 
 /// A query whose level the state has reached.
@@ -88,6 +91,7 @@ impl QueryRunner {
             engine: engine.clone(),
             machine: machine.clone(),
             turns: Semaphore::new(if is_concurrent { CONCURRENT_TURNS } else { 1 }).into(),
+            waiting: WaitingQueries::default(),
             streams: QueryStreams::new(options.max_query_streams),
             max_nesting: options.max_nesting,
         }
@@ -99,42 +103,15 @@ impl QueryRunner {
         &self,
         ready: &mut VecDeque<ReadyQuery>,
     ) -> Option<Vec<proto::TaggedAnswer>> {
-        let turn = Turn {
-            _guard: Arc::clone(&self.turns).acquire_owned().await.ok()?,
-            queries: std::mem::take(ready),
-            engine: self.engine.clone(),
-            layouts: Arc::clone(&self.layouts),
-            max_nesting: self.max_nesting,
-            runtime: Handle::current(),
-        };
-        let engine = self.engine.clone();
-        let (answers, left) = match self.machine.typed.clone().filter(|it| it.queries.is_some()) {
-            Some(typed) => {
-                let ask = move |query: &[u8]| {
-                    // Read first. If the state has later entries, it names its last command.
-                    let applied = engine.applied().borrow().unwrap_or_default();
-                    let found = typed.queries.as_ref()?(query)?;
-                    Some(found.map(|it| Answer { position: it.position.max(applied), ..it }))
-                };
-                spawn_blocking(move || turn.run(&ask)).await.ok()?
-            }
-            None => {
-                let run = move |machine: &mut dyn OnDiskStateMachine| {
-                    turn.run(&|query| {
-                        let (position, found) = (engine.in_machine()?, machine.answer_query(query));
-                        let found = found.map_err(|it| it.source().map(ToString::to_string));
-                        let found = found.map_err(Option::unwrap_or_default);
-                        Some(found.map(|value| Answer { position, value }))
-                    })
-                };
-                self.machine.run(run).await.ok()?
-            }
-        };
+        let permit = Arc::clone(&self.turns).acquire_owned().await.ok()?;
+        let mut queries = std::mem::take(ready);
+        let answer_first = move |turn: &Turn<'_>| (turn.answer_stream(&mut queries), queries);
+        let (answers, left) = self.run_turn(permit, answer_first).await?;
         *ready = left;
         Some(answers)
     }
 
-    /// Answers a query of this node's own application.
+    /// Answers a query of this node's own application, in its own turn or in that of another.
     pub(crate) async fn answer_one(
         &self,
         payload: Bytes,
@@ -143,10 +120,28 @@ impl QueryRunner {
         if payload.len() > QUERY_BYTES {
             return Err(QueryError::TooLarge);
         }
-        let mut ready = VecDeque::from([ReadyQuery { tag: 0, payload, deadline, _places: None }]);
-        let answers = timeout_at(deadline, self.take_turn(&mut ready)).await;
-        let answers = answers.map_err(|_| QueryError::Unavailable(BUSY.into()))?;
-        result_of(answers.and_then(|mut answers| answers.pop()?.result))
+        let (caller, answer) = oneshot::channel();
+        let ticket = self.waiting.push(WaitingQuery { payload, deadline, caller });
+
+        // A turn begins with its caller's query, so no caller needs a second one. Once it is queued
+        // it hands out the answers itself, so no caller depends on the patience of another.
+        let own_turn = async {
+            if let Ok(permit) = Arc::clone(&self.turns).acquire_owned().await
+                && let Some(own) = ticket.withdraw()
+            {
+                let others = self.waiting.clone();
+                self.run_turn(permit, move |turn| turn.answer_waiting(own, &others)).await;
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            answer = timeout_at(deadline, answer) => match answer {
+                Ok(outcome) => result_of(outcome.ok()),
+                Err(_) => Err(QueryError::Unavailable(BUSY.into())),
+            },
+            never = own_turn => never,
+        }
     }
 
     /// Answers as many of the first queries as fit into one turn, and at least one.
@@ -160,6 +155,44 @@ impl QueryRunner {
             Some(answers) => answers.into_iter().map(|it| result_of(it.result)).collect(),
             None => vec![result_of(None)],
         }
+    }
+
+    /// Runs `work` where the state can be read. Returns `None` if the node has stopped.
+    async fn run_turn<T: Send + 'static>(
+        &self,
+        permit: OwnedSemaphorePermit,
+        work: impl FnOnce(&Turn<'_>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (layouts, max_nesting) = (Arc::clone(&self.layouts), self.max_nesting);
+        let (runtime, timed) = (Handle::current(), self.engine.clone());
+        let run = move |ask: Ask<'_>| {
+            let _permit = permit;
+            let turn = Turn { ask, layouts, max_nesting, began: now(&runtime), runtime };
+            let result = work(&turn);
+            timed.observer().metrics.query_turn.time(now(&turn.runtime) - turn.began);
+            result
+        };
+
+        let engine = self.engine.clone();
+        if let Some(typed) = self.machine.typed.clone().filter(|it| it.queries.is_some()) {
+            let ask = move |query: &[u8]| {
+                // Read first. If the state has later entries, it names its last command.
+                let applied = engine.applied().borrow().unwrap_or_default();
+                let found = typed.queries.as_ref()?(query)?;
+                Some(found.map(|it| Answer { position: it.position.max(applied), ..it }))
+            };
+            return spawn_blocking(move || run(&ask)).await.ok();
+        }
+
+        let on_machine = move |machine: &mut dyn OnDiskStateMachine| {
+            run(&|query| {
+                let (position, found) = (engine.in_machine()?, machine.answer_query(query));
+                let found = found.map_err(|it| it.source().map(ToString::to_string));
+                let found = found.map_err(Option::unwrap_or_default);
+                Some(found.map(|value| Answer { position, value }))
+            })
+        };
+        self.machine.run(on_machine).await.ok()
     }
 }
 
@@ -179,43 +212,60 @@ fn result_of(outcome: Option<Outcome>) -> Result<Answer<Bytes>, QueryError> {
 /// Puts a query to the state. Returns `None` if the state is not available.
 type Ask<'a> = &'a dyn Fn(&[u8]) -> Option<Result<Answer<Bytes>, String>>;
 
-/// The queries of one stream, while it has the turn.
-struct Turn {
-    _guard: OwnedSemaphorePermit,
-    queries: VecDeque<ReadyQuery>,
-    engine: Engine,
+/// Access to the state, for as many queries as begin within [`TURN`].
+struct Turn<'a> {
+    ask: Ask<'a>,
     layouts: Arc<QueryTypes>,
     max_nesting: u32,
-    /// The machine's thread does not otherwise see a clock that a test has paused or advanced.
+    began: Instant,
     runtime: Handle,
 }
 
-impl Turn {
-    /// Returns the answers, and the queries that must wait for another turn.
-    fn run(mut self, ask: Ask<'_>) -> (Vec<proto::TaggedAnswer>, VecDeque<ReadyQuery>) {
-        let now = || {
-            let _entered = self.runtime.enter();
-            Instant::now()
-        };
-        let (began, mut answers, mut bytes) = (now(), Vec::new(), 0);
-        while let Some(query) = self.queries.pop_front() {
-            let outcome = if query.deadline < began {
-                Outcome::NotNow(BUSY.into())
-            } else if self.layouts.is_too_deep(&query.payload, self.max_nesting) {
-                Outcome::Failed(TOO_DEEP.into())
-            } else {
-                with_nesting_levels(self.max_nesting, || answer(ask, &query.payload))
-            };
+impl Turn<'_> {
+    /// Takes and answers the first queries of a stream, as far as they fit into one message.
+    fn answer_stream(&self, queries: &mut VecDeque<ReadyQuery>) -> Vec<proto::TaggedAnswer> {
+        let (mut answers, mut bytes) = (Vec::new(), 0);
+        while let Some(query) = queries.pop_front() {
+            let outcome = self.answer(&query.payload, query.deadline);
             let answer = proto::TaggedAnswer { tag: query.tag, result: Some(outcome) };
             bytes += answer.encoded_len();
             answers.push(answer);
-            if bytes >= MESSAGE_BYTES || now() >= began + TURN {
+            if bytes >= MESSAGE_BYTES || self.is_over() {
                 break;
             }
         }
-        self.engine.observer().metrics.query_turn.time(now() - began);
-        (answers, self.queries)
+        answers
     }
+
+    /// Answers `first`, and then the queries that have waited longest.
+    fn answer_waiting(&self, first: WaitingQuery, others: &WaitingQueries) {
+        let mut next = Some(first);
+        while let Some(query) = next {
+            // Each answer leaves at once, because the next query may be slow.
+            let _ = query.caller.send(self.answer(&query.payload, query.deadline));
+            next = if self.is_over() { None } else { others.pop() };
+        }
+    }
+
+    fn answer(&self, query: &[u8], deadline: Instant) -> Outcome {
+        if deadline < self.began {
+            Outcome::NotNow(BUSY.into())
+        } else if self.layouts.is_too_deep(query, self.max_nesting) {
+            Outcome::Failed(TOO_DEEP.into())
+        } else {
+            with_nesting_levels(self.max_nesting, || answer(self.ask, query))
+        }
+    }
+
+    fn is_over(&self) -> bool {
+        now(&self.runtime) >= self.began + TURN
+    }
+}
+
+/// The machine's thread does not otherwise see a clock that a test has paused or advanced.
+fn now(runtime: &Handle) -> Instant {
+    let _entered = runtime.enter();
+    Instant::now()
 }
 
 fn answer(ask: Ask<'_>, query: &[u8]) -> Outcome {

@@ -154,7 +154,7 @@ metrics! {
         "Queries of remote clients. A refused one is asked again; a failed one is not."
     query_turn: Histogram = Histogram::new(&STEP);
         "query_turn_seconds"
-        "Time for which queries of one client kept the state machine from applying."
+        "Time for which one turn of queries kept the state machine from applying."
     election: Histogram = Histogram::new(&STEP);
         "election_seconds"
         "Duration of periods without a known leader, including at startup."
