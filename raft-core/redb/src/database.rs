@@ -7,6 +7,9 @@ use std::sync::Arc;
 use raft_core_disk::{Disk, DiskFile, RealDisk, read_full};
 use redb::{Database, DatabaseError, StorageBackend, StorageError};
 
+/// Size of one read ahead. Larger ones are no faster.
+const READ_AHEAD_BYTES: usize = 1 << 20;
+
 /// Opens the database. One that redb cannot use is renamed, and a new one takes its place.
 pub(crate) fn open_database(
     test_disk: Option<&dyn Disk>,
@@ -15,6 +18,9 @@ pub(crate) fn open_database(
 ) -> Result<Database, DatabaseError> {
     let (disk, directory) = (test_disk.unwrap_or(&RealDisk), path.parent().unwrap_or(path));
     disk.create_dir(directory)?;
+    // The open reports what is wrong with the file.
+    let _ = read_ahead(disk, path);
+
     let mut builder = Database::builder();
     builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
     let open = || {
@@ -47,6 +53,18 @@ pub(crate) fn open_database(
     })
 }
 
+/// Brings the file into the page cache. The checks of a start visit every page in the order of the
+/// trees, which would take a disk read for each. For a file that is larger than the memory this
+/// gains little, but it also costs little beside those reads.
+fn read_ahead(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+    let file = disk.open(path)?;
+    let mut buffer = vec![0; READ_AHEAD_BYTES];
+    for offset in (0..file.length()?).step_by(READ_AHEAD_BYTES) {
+        read_full(&*file, &mut buffer, offset)?;
+    }
+    Ok(())
+}
+
 /// A file on the disk of a test.
 #[derive(Debug)]
 struct Backend(Arc<dyn DiskFile>);
@@ -71,5 +89,30 @@ impl StorageBackend for Backend {
 
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         self.0.write_at(bytes, offset)
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    fn bytes_read_by_this_thread() -> u64 {
+        let counters = fs::read_to_string("/proc/thread-self/io").unwrap();
+        counters.lines().find_map(|it| it.strip_prefix("rchar: ")).unwrap().parse().unwrap()
+    }
+
+    #[test]
+    fn an_open_reads_the_whole_file_and_not_only_the_pages_of_its_trees() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("tables.redb");
+        drop(open_database(None, &path, 0).unwrap());
+        let length = 5 * READ_AHEAD_BYTES as u64;
+        fs::File::options().write(true).open(&path).unwrap().set_len(length).unwrap();
+
+        let before = bytes_read_by_this_thread();
+        open_database(None, &path, 0).unwrap();
+        assert!(bytes_read_by_this_thread() - before >= length);
     }
 }
