@@ -155,6 +155,11 @@ impl OnDiskStateMachine for IdentityStore {
         Ok(())
     }
 
+    /// A replay verifies a signature for most commands, so the log must stay short.
+    fn paces_snapshots(&self) -> bool {
+        false
+    }
+
     fn records(&self) -> Result<Vec<(Vec<u8>, Vec<u8>)>, MachineError> {
         let pairs = self.view.read(|tree| tree.range(&Range::of(keys::ENGINE_RECORD), usize::MAX));
         let without_prefix = |(mut key, value): (Vec<u8>, Vec<u8>)| {

@@ -112,8 +112,9 @@ pub struct Config {
     /// Size of commands, including their envelopes, after which a snapshot is written, in bytes;
     /// default 64 MiB. Applies in addition to `snapshot_after_entries`.
     ///
-    /// While both have their defaults, a typed state also waits for commands of half the size of
-    /// its last snapshot.
+    /// Unless one of the two is below its default, a snapshot also waits for commands of half the
+    /// size of the last one. See
+    /// [`paces_snapshots`](crate::state_machine::OnDiskStateMachine::paces_snapshots).
     pub snapshot_after_bytes: u64,
     /// Share of time, in percent, that snapshot writing may use while entries are being applied;
     /// from 1 to 100, default 25. It pauses for the rest, because commands need the same

@@ -220,7 +220,9 @@ impl Engine {
             Log::new(parts.log, config.max_append_bytes, config.node_id, &parts.observer.metrics)
                 .guarded(recovered.engine_state.records.applied, parts.retirement);
         let offers = SnapshotOffers::new(newest);
-        let config = &progress.volume.pace(config, recovered.is_paced, &offers);
+        let disk = &parts.observer.low_disk;
+        let paced = recovered.is_paced.then(|| progress.volume.pace(config, &offers, disk));
+        let config = paced.as_ref().unwrap_or(config);
         let resumed = progress.volume.resume(&**log.store(), &offers, applied.unwrap_or_default());
         resumed.map_err(|error| StartError::Damaged(error.into()))?;
         let mut applier = Applier::new(

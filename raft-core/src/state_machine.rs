@@ -165,11 +165,11 @@ pub trait OnDiskStateMachine: Send + 'static {
         false
     }
 
-    /// Returns whether a snapshot also waits for commands of half the size of the last one, while
-    /// the thresholds have their defaults. A large state is then written less often, and the log
-    /// grows longer. By default, only a volatile state does.
+    /// Returns whether a snapshot also waits for commands of half the size of the last one, unless
+    /// a threshold is below its default. A large state is then written less often, and the log
+    /// grows longer. The default is true. Return false if a replay of that log would take too long.
     fn paces_snapshots(&self) -> bool {
-        self.is_volatile()
+        true
     }
 
     /// Returns whether the next call of `apply` may run on a task of the tokio runtime, which saves

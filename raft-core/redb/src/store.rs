@@ -325,10 +325,6 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
         Some(|version, bytes| M::decode_command(version, bytes).is_ok_and(|it| M::frees_space(&it)))
     }
 
-    fn paces_snapshots(&self) -> bool {
-        true
-    }
-
     fn next_wake_up(&self) -> Result<Option<WakeUp>, MachineError> {
         let next = self.opened()?.read(M::next_wake_up)?.value;
         // An error would stop every member, and again at each start.

@@ -103,6 +103,14 @@ impl LowDisk {
         self.space().free_bytes >= self.mark_bytes.load(Ordering::Relaxed) / 2
     }
 
+    /// Returns whether this many further bytes would not make the disk low. That is assumed of a
+    /// disk that has not been measured.
+    pub(crate) fn stays_above_mark(&self, bytes: u64) -> bool {
+        let Space { free_bytes, total_bytes } = self.space();
+        let needed = self.mark_bytes.load(Ordering::Relaxed).saturating_add(bytes);
+        total_bytes == 0 || free_bytes >= needed
+    }
+
     /// Returns the disk space measured last.
     pub(crate) fn space(&self) -> Space {
         Space {

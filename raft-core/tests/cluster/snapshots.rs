@@ -2,10 +2,11 @@ use std::fs;
 
 use raft_core::ReadLevel;
 use raft_core::error::OperatorError;
+use raft_core::testing::{self, LogKind};
 use telegraph_test_support::until;
 
 use super::harness::{Cluster, TIMEOUT, eager_and_steady, purged, snapshot_files, steady};
-use super::journal::StoredState;
+use super::journal::{Journal, Kept, StoredState};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn snapshots_are_due_after_bytes_as_well_as_after_entries() {
@@ -22,6 +23,33 @@ async fn snapshots_are_due_after_bytes_as_well_as_after_entries() {
         (1..=3).all(|id| cluster.node(id).status().snapshot.is_some())
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_store_is_not_copied_again_for_a_short_log_even_with_a_raised_threshold() {
+    let kept = Kept::default();
+    let plan = testing::Cluster::of(1).log(LogKind::Memory).configure(|_, config| {
+        steady(config);
+        config.snapshot_after_bytes *= 16;
+    });
+    let store = kept.clone();
+    let cluster = plan.start(move |_, _| Journal(store.clone())).await;
+    let node = cluster.node(cluster.leader().await);
+    let write = async |count, bytes| {
+        let all = node.propose_batch(vec![vec![1; bytes]; count], TIMEOUT).await;
+        all.into_iter().map(Result::unwrap).next_back().unwrap().position
+    };
+    write(16, 500_000).await;
+    node.take_snapshot().await.unwrap();
+
+    // These are more than `snapshot_after_entries`, but far less than half of the snapshot.
+    for _ in 0..52 {
+        write(1000, 1).await;
+    }
+    let short = write(1, 1).await;
+    write(8, 500_000).await;
+    until("the longer log is in a snapshot", async || node.status().snapshot > Some(short)).await;
+    assert_eq!(kept.with(|it| it.images), 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

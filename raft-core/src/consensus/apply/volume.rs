@@ -2,17 +2,18 @@
 //! ten thousand entries have a megabyte, or ten gigabytes.
 
 use std::io;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raft_core_log::LogStore;
 use raft_core_types::position::Position;
 use tokio::sync::Notify;
 
 use crate::config::Config;
+use crate::storage::disk_space::LowDisk;
 use crate::storage::snapshot::offer::SnapshotOffers;
 
 /// Divides the applied commands into stretches of at least
-/// `stretch_bytes`. At the end of each, a snapshot is due, unless a [`Pace`] postpones it.
+/// `stretch_bytes`. At the end of each, a snapshot is due, unless a [`Pace`] decides that.
 #[derive(Debug)]
 pub(crate) struct Volume {
     stretch_bytes: u64,
@@ -35,25 +36,34 @@ struct Stretches {
 #[derive(Debug)]
 struct Pace {
     offers: SnapshotOffers,
+    disk: Arc<LowDisk>,
     after_entries: u64,
-    /// Index at which a threshold was last reached.
+    after_bytes: u64,
+    /// Index at which a snapshot was last due.
     index: u64,
-    /// Size of the commands since a snapshot was last due.
+    /// Size of the commands since then.
     bytes: u64,
 }
 
 impl Pace {
-    fn is_due(&mut self, bytes: u64, index: u64, ends_stretch: bool) -> bool {
+    /// Each condition stays true once it holds, so a higher threshold can only delay a snapshot.
+    fn is_due(&mut self, bytes: u64, index: u64) -> bool {
         self.bytes = self.bytes.saturating_add(bytes);
-        if !ends_stretch && index.saturating_sub(self.index) < self.after_entries {
+        let entries = index.saturating_sub(self.index);
+        if entries < self.after_entries && self.bytes < self.after_bytes {
             return false;
         }
-        self.index = index;
-        let is_due = self.offers.newest().is_none_or(|last| self.bytes >= last.meta.length / 2);
-        if is_due {
-            self.bytes = 0;
+
+        // The longer log must not take the room of the next snapshot, which alone can shorten it.
+        // That snapshot may be larger than the last, by about as much as the log.
+        let last_bytes = self.offers.newest_bytes();
+        let has_room = self.disk.stays_above_mark(last_bytes.saturating_add(last_bytes / 2));
+        if self.bytes < last_bytes / 2 && has_room {
+            return false;
         }
-        is_due
+
+        (self.index, self.bytes) = (index, 0);
+        true
     }
 }
 
@@ -62,18 +72,30 @@ impl Volume {
         Volume { stretch_bytes, stretches: Mutex::default(), snapshot_due: Notify::new() }
     }
 
-    /// Sets a [`Pace`] if the machine asks, unless the application has chosen thresholds. Returns
-    /// the configuration for openraft, which then no longer counts entries.
-    pub(crate) fn pace(&self, config: &Config, is_paced: bool, offers: &SnapshotOffers) -> Config {
-        let thresholds = |of: &Config| (of.snapshot_after_entries, of.snapshot_after_bytes);
-        let mut config = config.clone();
-        if is_paced && thresholds(&config) == thresholds(&Config::default()) {
-            let after_entries = std::mem::replace(&mut config.snapshot_after_entries, u64::MAX);
-            let index = offers.newest().map_or(0, |last| last.upto().index);
-            self.stretches().pace =
-                Some(Pace { offers: offers.clone(), after_entries, index, bytes: 0 });
+    /// Sets a [`Pace`], unless the application has asked for a shorter log with a threshold below
+    /// its default. Returns the configuration for openraft, which then no longer counts entries.
+    pub(crate) fn pace(
+        &self,
+        config: &Config,
+        offers: &SnapshotOffers,
+        disk: &Arc<LowDisk>,
+    ) -> Config {
+        let default = Config::default();
+        if config.snapshot_after_entries < default.snapshot_after_entries
+            || config.snapshot_after_bytes < default.snapshot_after_bytes
+        {
+            return config.clone();
         }
-        config
+
+        self.stretches().pace = Some(Pace {
+            offers: offers.clone(),
+            disk: Arc::clone(disk),
+            after_entries: config.snapshot_after_entries,
+            after_bytes: config.snapshot_after_bytes,
+            index: offers.newest().map_or(0, |last| last.upto().index),
+            bytes: 0,
+        });
+        Config { snapshot_after_entries: u64::MAX, ..config.clone() }
     }
 
     /// Counts the entries behind the newest snapshot that were `applied` before this start. A state
@@ -102,7 +124,7 @@ impl Volume {
         if ends {
             (stretches.bytes, stretches.ends) = (0, [stretches.ends[1], Some(index)]);
         }
-        if stretches.pace.as_mut().map_or(ends, |pace| pace.is_due(bytes, index, ends)) {
+        if stretches.pace.as_mut().map_or(ends, |pace| pace.is_due(bytes, index)) {
             self.snapshot_due.notify_one();
         }
     }
@@ -120,31 +142,71 @@ impl Volume {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt as _;
+    use raft_core_disk::Space;
     use telegraph_proto::raft::SnapshotMeta;
 
     use super::*;
+    use crate::storage::disk_space::WaterMarks;
     use crate::storage::snapshot::file::SnapshotFile;
 
+    const MIB: u64 = 1 << 20;
+
+    /// Counts the snapshots of `length` bytes for 2 GiB of commands in 2,048,000 entries. Also
+    /// returns the number of entries after which openraft asks for one.
+    fn count(config: &Config, length: u64, disk: LowDisk) -> (usize, u64) {
+        let meta = SnapshotMeta { length, ..SnapshotMeta::default() };
+        let offers = SnapshotOffers::new(Some(SnapshotFile::unread("last".into(), meta)));
+        let volume = Volume::new(config.snapshot_after_bytes);
+        let left = volume.pace(config, &offers, &Arc::new(disk)).snapshot_after_entries;
+        let due = (1..=2048).filter(|batch| {
+            volume.add(MIB, batch * 1000);
+            volume.snapshot_due.notified().now_or_never().is_some()
+        });
+        (due.count(), left)
+    }
+
     #[test]
-    fn snapshots_of_a_state_in_memory_take_at_most_twice_the_bytes_of_the_log() {
-        // Counts the snapshots for 2 GiB of commands in 2,048,000 entries.
-        let count = |config: &Config, is_paced, length| {
-            let meta = SnapshotMeta { length, ..SnapshotMeta::default() };
-            let offers = SnapshotOffers::new(Some(SnapshotFile::unread("last".into(), meta)));
-            let volume = Volume::new(config.snapshot_after_bytes);
-            let left = volume.pace(config, is_paced, &offers).snapshot_after_entries;
-            let due = (1..=2048).filter(|batch| {
-                volume.add(1 << 20, batch * 1000);
-                volume.snapshot_due.notified().now_or_never().is_some()
-            });
-            (due.count(), left)
-        };
-        let default = Config::default();
-        assert_eq!(count(&default, true, 1 << 30), (4, u64::MAX));
-        assert_eq!(count(&default, true, 1000), (64, u64::MAX));
-        assert_eq!(count(&default, false, 1 << 30), (32, 50_000));
-        let chosen = Config { snapshot_after_entries: 70, ..default };
-        assert_eq!(count(&chosen, true, 1 << 30), (32, 70));
+    fn snapshots_take_at_most_twice_the_bytes_of_the_log_unless_a_threshold_is_lowered() {
+        let count = |config, length| count(&config, length, LowDisk::default());
+        let default = Config::default;
+        assert_eq!(count(default(), 1024 * MIB), (4, u64::MAX));
+        assert_eq!(count(default(), 1000), (40, u64::MAX));
+
+        let few_entries = Config { snapshot_after_entries: 70, ..default() };
+        assert_eq!(count(few_entries, 1024 * MIB), (32, 70));
+        let few_bytes = Config { snapshot_after_bytes: 32 * MIB, ..default() };
+        assert_eq!(count(few_bytes, 1024 * MIB), (64, 50_000));
+    }
+
+    #[test]
+    fn raising_a_threshold_never_makes_snapshots_more_frequent() {
+        for length in [1000, 220 * MIB, 1024 * MIB] {
+            let count = |entries: u64, mib: u64| {
+                let (snapshot_after_entries, snapshot_after_bytes) = (entries, mib * MIB);
+                let config =
+                    Config { snapshot_after_entries, snapshot_after_bytes, ..Config::default() };
+                let (due, left) = count(&config, length, LowDisk::default());
+                assert_eq!(left, u64::MAX);
+                due
+            };
+            let steps = [0, 10, 14, 50, 100, 1000];
+            for other in steps {
+                let by_entries = steps.map(|more| count(50_000 + more * 1000, 64 + other));
+                let by_bytes = steps.map(|more| count(50_000 + other * 1000, 64 + more));
+                assert!(by_entries.is_sorted_by(|a, b| a >= b), "{length}: {by_entries:?}");
+                assert!(by_bytes.is_sorted_by(|a, b| a >= b), "{length}: {by_bytes:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_snapshot_is_not_postponed_into_the_room_that_it_needs() {
+        for (free_mib, snapshots) in [(1636, 4), (1635, 40), (0, 40)] {
+            let disk = LowDisk::default();
+            let space = Space { free_bytes: free_mib * MIB, total_bytes: 10_000 * MIB };
+            disk.record(space, WaterMarks::new(100 * MIB, 5));
+            assert_eq!(count(&Config::default(), 1024 * MIB, disk).0, snapshots, "{free_mib}");
+        }
     }
 
     #[test]
@@ -156,7 +218,7 @@ mod tests {
             let meta = SnapshotMeta { length: 1000, ..SnapshotMeta::default() };
             let offers = SnapshotOffers::new(Some(SnapshotFile::unread("last".into(), meta)));
             let volume = Volume::new(u64::MAX);
-            volume.pace(&Config::default(), true, &offers);
+            volume.pace(&Config::default(), &offers, &Arc::default());
             volume.resume(&log, &offers, Position { term: 1, index }).unwrap();
             volume.add(1, 50_000);
             assert_eq!(volume.snapshot_due.notified().now_or_never().is_some(), is_due);

@@ -89,6 +89,11 @@ impl SnapshotOffers {
         self.lock().newest.clone()
     }
 
+    /// Returns the size of the newest snapshot, or 0 if there is none.
+    pub(crate) fn newest_bytes(&self) -> u64 {
+        self.lock().newest.as_ref().map_or(0, |newest| newest.meta.length)
+    }
+
     /// Offers a snapshot that was built on this node, unless a newer one was received meanwhile.
     pub(crate) fn add(&self, file: SnapshotFile) {
         let mut offers = self.lock();
