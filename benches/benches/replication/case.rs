@@ -11,6 +11,8 @@ pub(crate) const COMMAND_BYTES: usize = 256;
 /// in memory.
 pub(crate) const DIRECTORY: &str = env!("CARGO_TARGET_TMPDIR");
 
+const ONE_CALLER: &str = "waited for, then the next";
+
 /// What the members run, and how the users call them.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -41,9 +43,14 @@ pub(crate) struct Case {
 }
 
 impl Case {
+    /// Returns the name for the summary. That for criterion must stay, because of saved baselines.
+    pub(crate) fn label(&self) -> &'static str {
+        if self.name == ONE_CALLER { "1 caller" } else { self.name }
+    }
+
     fn of(group: &str, users: u64) -> Case {
         let name = match users {
-            1 => "waited for, then the next",
+            1 => ONE_CALLER,
             16 => "from each of 16 users at once",
             64 => "from each of 64 users at once",
             256 => "from each of 256 users at once",

@@ -35,6 +35,7 @@ struct Turn {
     commands: u64,
     cpu: Duration,
     syncs: u64,
+    usual_rate: Option<f64>,
     against_usual: Option<f64>,
 }
 
@@ -76,12 +77,14 @@ impl<'c> Trial<'c> {
 
         // The comparisons follow at once, so that other load on the machine affects them alike.
         let usual = self.usual.as_ref().map(|usual| runtime.block_on(usual.load(rounds)));
-        let against_usual = usual.map(|usual| timings.per_second() / usual.per_second());
+        let usual_rate = usual.map(|usual| usual.per_second());
+        let against_usual = usual_rate.map(|usual_rate| timings.per_second() / usual_rate);
         let at_once = vec![7; self.case.bytes * self.case.users as usize];
         let alone = Disk::append_copies(&mut self.disks, &at_once, rounds);
         self.disk_alone.add(alone.expect("the disk has room"));
 
-        self.turns.push(Turn { commands: self.case.users * rounds, cpu, syncs, against_usual });
+        let commands = self.case.users * rounds;
+        self.turns.push(Turn { commands, cpu, syncs, usual_rate, against_usual });
         self.commands.add(timings)
     }
 
@@ -110,13 +113,19 @@ impl<'c> Trial<'c> {
             cells.push(format!("{:.1}", commands / syncs));
             cells.push(format!("{:.0}", self.disk_alone.all().per_second() * case.users as f64));
         }
-        let name = format!("{}: {}", case.group, case.name);
+        let name = format!("{}: {}", case.group, case.label());
         let mut lines = vec![speed(&name, &timings) + &columns(&cells)];
 
         let ratios = Vec::from_iter(turns.iter().filter_map(|turn| turn.against_usual));
-        if let Some(ratio) = median(&ratios) {
-            lines
-                .push(format!("  That is {ratio:.2} times the rate of a usual cluster, in turns."));
+        let usual_rates = Vec::from_iter(turns.iter().filter_map(|turn| turn.usual_rate));
+        if let Some((ratio, usual)) = median(&ratios).zip(median(&usual_rates)) {
+            lines.push(format!(
+                "  That is {ratio:.2} times the rate of a usual cluster, which had {usual:.0} in \
+                 turns with it."
+            ));
+        }
+        if case.kind == Kind::Keyed {
+            lines.push("  That needs raised key limits: the defaults allow 436 a second.".into());
         }
         if !case.round_trip.is_zero() {
             let copy = |_| Link::copy(case.round_trip, case.bytes as u64).expect("loopback works");

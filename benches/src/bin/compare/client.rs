@@ -33,6 +33,8 @@ pub(crate) enum Mix {
     Json,
     /// The same with a new idempotency key for each.
     JsonOnce,
+    /// Reads as JSON, for which each caller has its own connection.
+    JsonReads,
     Reads,
     /// Nine reads per write.
     Mixed,
@@ -73,8 +75,8 @@ impl Client {
         turn: usize,
         draw: &mut Draw,
     ) -> anyhow::Result<bool> {
-        let reads =
-            matches!(mix, Mix::Reads | Mix::Queries) || (mix == Mix::Mixed && draw.below(10) > 0);
+        let reads = matches!(mix, Mix::Reads | Mix::JsonReads | Mix::Queries)
+            || (mix == Mix::Mixed && draw.below(10) > 0);
         match (self, mix) {
             (Client::KvService(it), Mix::Queries) => found(it.query(draw.key()).await?)?,
             (Client::KvService(it), Mix::Packed) => {
@@ -133,7 +135,8 @@ impl Client {
                 Client::Etcd(client) => client.get(turn, key).await,
                 Client::KvService(client) => client.get(turn, &key).await,
                 Client::Host(client) => client.get(key).await,
-                _ => bail!("this client only writes"),
+                Client::Gateway(client) => client.get(&key).await,
+                Client::Embedded(_) => bail!("this client only writes"),
             }
         };
         found(timeout(TIMEOUT, call).await.context("a read took too long")??)

@@ -11,6 +11,7 @@ use http::header::{CONTENT_TYPE, HOST};
 use http::{Request, request};
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{self, SendRequest};
+use serde_json::Value;
 use tokio::sync::Mutex;
 
 use crate::credentials::Credentials;
@@ -50,6 +51,23 @@ impl Client {
             (request, format!(r#"{{"Put":{{"key":"{key}","value":"{value}"}}}}"#))
         };
         self.send(request.header(CONTENT_TYPE, "application/json"), body).await.map(drop)
+    }
+
+    /// Reads a value linearizably, which is the default of both gateways.
+    pub(crate) async fn get(&self, key: &str) -> anyhow::Result<Option<Bytes>> {
+        let is_etcd = self.program == Program::Etcd;
+        let (route, body, field) = if is_etcd {
+            let key = BASE64_STANDARD.encode(key);
+            ("/v3/kv/range", format!(r#"{{"key":"{key}"}}"#), "/kvs/0/value")
+        } else {
+            ("/v1/queries", format!(r#"{{"Get":"{key}"}}"#), "/value/Value")
+        };
+        let request = Request::post(route).header(CONTENT_TYPE, "application/json");
+        let reply: Value = serde_json::from_slice(&self.send(request, body).await?)?;
+
+        let Some(text) = reply.pointer(field).and_then(Value::as_str) else { return Ok(None) };
+        let value = if is_etcd { BASE64_STANDARD.decode(text)? } else { text.into() };
+        Ok(Some(value.into()))
     }
 
     /// Requests the status of a hosted member.

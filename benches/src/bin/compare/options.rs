@@ -85,7 +85,7 @@ pub(crate) enum Part {
     Request,
     /// Like `separate`, while every sync takes 2 ms longer. It needs strace.
     SlowSync,
-    /// Single writes as JSON over HTTPS, without and with idempotency keys.
+    /// Single writes as JSON over HTTPS, without and with idempotency keys, and linearizable reads.
     Gateway,
     /// A large state in typed redb tables: writes, reads, a queue, restarts and a new member.
     Tables,

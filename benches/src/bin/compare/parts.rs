@@ -44,7 +44,11 @@ const SHORT: [(Program, Layout, &[Workload]); 4] = [
     (
         Program::HostInMemory,
         TLS,
-        &[(Part::Gateway, Mix::Json, "gateway"), (Part::Gateway, Mix::JsonOnce, "gateway, keys")],
+        &[
+            (Part::Gateway, Mix::Json, "gateway"),
+            (Part::Gateway, Mix::JsonOnce, "gateway, keys"),
+            (Part::Gateway, Mix::JsonReads, "gateway, read"),
+        ],
     ),
 ];
 

@@ -131,7 +131,9 @@ impl Ways {
         for _ in 0..callers {
             clients.push(match mix {
                 Mix::Separate => self.client_of(&self.addresses[leader..=leader]).await?,
-                Mix::Json | Mix::JsonOnce => Client::Gateway(self.gateway(leader).await?),
+                Mix::Json | Mix::JsonOnce | Mix::JsonReads => {
+                    Client::Gateway(self.gateway(leader).await?)
+                }
                 _ => return Ok(vec![self.client(leader).await?]),
             });
         }

@@ -80,6 +80,7 @@ pub(crate) const WORKS: &[Work] = &[
     plain("100 ms apart", "writes, members 100 ms apart"),
     plain("read", "reads, each an HTTP/2 request"),
     plain("query", "reads through one client"),
+    tls("gateway, read", "reads as JSON over HTTPS"),
     plain("mixed", "nine reads for each write"),
     plain("fixed rate", "evenly spaced writes"),
     plain("idle", "empty members"),

@@ -18,7 +18,7 @@ struct Row {
     spanish: &'static str,
 }
 
-const ROWS: [Row; 6] = [
+const ROWS: [Row; 7] = [
     Row {
         workload: "write",
         callers: Some(1),
@@ -39,6 +39,13 @@ const ROWS: [Row; 6] = [
         program: "host in memory",
         english: "Writes a second, JSON over HTTPS, 256 callers",
         spanish: "Escrituras por segundo, JSON por HTTPS, 256 llamadas a la vez",
+    },
+    Row {
+        workload: "gateway, read",
+        callers: Some(256),
+        program: "host in memory",
+        english: "Linearizable reads a second, JSON over HTTPS, 256 callers",
+        spanish: "Lecturas linealizables por segundo, JSON por HTTPS, 256 llamadas a la vez",
     },
     Row {
         workload: "tables, uniform",
@@ -119,8 +126,8 @@ mod tests {
         rate.medians[2].system = "host on tables".into();
 
         for (heading, cells, title) in [
-            (ENGLISH, "| 9,100 | 50,000 |", ROWS[5].english),
-            (SPANISH, "| 9 100 | 50 000 |", ROWS[5].spanish),
+            (ENGLISH, "| 9,100 | 50,000 |", ROWS[6].english),
+            (SPANISH, "| 9 100 | 50 000 |", ROWS[6].spanish),
         ] {
             let kept = format!("| {title} | 2 | 1 |\n\nz\n| kept |\n");
             let after = updated(&format!("{heading}\nintro\n\n| former |\n{kept}"), &run).unwrap();
