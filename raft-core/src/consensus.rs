@@ -70,7 +70,6 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use openraft::LinearizerOption;
 use openraft::errors::{LinearizableReadError, RaftError};
-use openraft::storage::RaftStateMachine as _;
 use raft_core_log::LogStore;
 use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
@@ -238,7 +237,7 @@ impl Engine {
         .writing_snapshots_in(config.snapshot_share_percent);
         applier.needs_reset = recovered.kept.is_some();
         applier.read_state_checksum().await;
-        let images = Arc::new(applier.get_snapshot_builder().await);
+        let images = Arc::new(applier.snapshot_builder());
 
         replay.run(&mut applier, &log, applied, &parts.observer.fatal_error).await?;
         let found = applied.unwrap_or_default().index;

@@ -183,6 +183,19 @@ impl Applier {
         Ok(())
     }
 
+    pub(crate) fn snapshot_builder(&self) -> SnapshotBuild {
+        SnapshotBuild {
+            machine: self.machine.clone(),
+            snapshots: self.snapshots.clone(),
+            offers: self.offers.clone(),
+            share_percent: self.snapshot_share_percent,
+            applied: self.progress.applied.subscribe(),
+            replies: self.progress.store.clone(),
+            fatal_error: self.fatal_error.clone(),
+            observer: self.observer.clone(),
+        }
+    }
+
     async fn check_replay(&mut self, entries: &[Entry], replies: &[Bytes]) -> io::Result<()> {
         let Some(mut check) = self.check.take() else { return Ok(()) };
         let replies = ReplayCheck::replies_of(entries, replies);
@@ -326,16 +339,9 @@ impl RaftStateMachine<TypeConfig> for Applier {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuild {
-        SnapshotBuild {
-            machine: self.machine.clone(),
-            snapshots: self.snapshots.clone(),
-            offers: self.offers.clone(),
-            share_percent: self.snapshot_share_percent,
-            applied: self.progress.applied.subscribe(),
-            replies: self.progress.store.clone(),
-            fatal_error: self.fatal_error.clone(),
-            observer: self.observer.clone(),
-        }
+        let applied = self.engine_state.records.applied.map_or(0, |it| it.index);
+        self.progress.volume.count_from(applied);
+        self.snapshot_builder()
     }
 
     async fn install_snapshot(
@@ -359,6 +365,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
         self.needs_reset = false;
 
         self.observer.snapshot_installed(file.upto(), file.meta.length, began.elapsed());
+        self.progress.volume.count_from(file.upto().index);
         self.offers.replace(file);
         self.progress
             .follow(std::mem::take(&mut self.engine_state.skipped), &self.engine_state.records);

@@ -39,7 +39,7 @@ struct Pace {
     disk: Arc<LowDisk>,
     after_entries: u64,
     after_bytes: u64,
-    /// Index at which a snapshot was last due.
+    /// Index at which a snapshot was last due or begun.
     index: u64,
     /// Size of the commands since then.
     bytes: u64,
@@ -114,6 +114,13 @@ impl Volume {
             pace.bytes = bytes;
         }
         Ok(())
+    }
+
+    /// Notes a snapshot at `index`. It may have been requested or received, instead of being due.
+    pub(crate) fn count_from(&self, index: u64) {
+        if let Some(pace) = &mut self.stretches().pace {
+            (pace.index, pace.bytes) = (index, 0);
+        }
     }
 
     /// Counts commands of that size, which were applied up to `index`.
