@@ -18,6 +18,7 @@
 //!   late and silent quorums; `failover.rs`: elections after the leader's process has ended.
 //! - `status.rs`: role, term, leader and progress, as seen by the rest of the crate.
 //! - `leader_contact.rs`: the last message from a leader.
+//! - `catch_up.rs`: whether this node keeps up with its cluster.
 //! - `guards.rs`: the fence, the hold, and other reasons not to serve or vote.
 //!
 //! When a leader is lost, openraft elects another one, with the timeouts in
@@ -29,6 +30,7 @@
 //! `telemetry`, `transport`, `types`.
 
 pub(crate) mod apply;
+pub(crate) mod catch_up;
 mod failover;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
@@ -84,6 +86,7 @@ use crate::consensus::apply::progress::Progress;
 use crate::consensus::apply::recovery::not_started;
 use crate::consensus::apply::snapshot_build::SnapshotBuild;
 use crate::consensus::apply::{Applier, Raft, recovery};
+use crate::consensus::catch_up::CatchUp;
 use crate::consensus::guards::Guards;
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log::Log;
@@ -280,6 +283,7 @@ impl Engine {
             log: log.clone(),
             lost: parts.lost.clone(),
             heard: heard.clone(),
+            catch_up: CatchUp::new(config.max_round_trip()),
             progress: Arc::clone(&progress),
             guards: Arc::clone(&parts.guards),
             observer: observer.clone(),

@@ -47,6 +47,7 @@ mod cluster {
     mod operator;
     mod promises;
     mod query_turns;
+    mod readiness;
     mod reads;
     mod rejoining;
     mod restarts;
@@ -84,6 +85,7 @@ mod chaos {
     mod overlap;
     mod partitions;
     mod preference;
+    mod readiness;
     mod rounds;
     mod stopping;
 }

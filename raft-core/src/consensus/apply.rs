@@ -65,7 +65,7 @@ pub(crate) type Raft = openraft::Raft<TypeConfig, Applier>;
 
 /// Maximum number of entries applied in one transaction. It is large enough to spread the cost of a
 /// transaction, and small enough that the first caller does not wait long for the last one.
-const BATCH_ENTRIES: usize = 1024;
+pub(super) const BATCH_ENTRIES: usize = 1024;
 
 /// Maximum number of bytes of commands applied in one transaction.
 const BATCH_BYTES: usize = 4 << 20;

@@ -6,6 +6,7 @@ use raft_core_types::position::Position;
 
 use crate::consensus::Engine;
 use crate::consensus::apply::kept_store::KeptStore;
+use crate::consensus::catch_up::{Report, Standing};
 
 impl Engine {
     /// Takes a step of the audit (`apply/audit.rs`), as the leader.
@@ -13,6 +14,24 @@ impl Engine {
         let history = &self.progress.history;
         let fence = &self.guards.fence;
         self.progress.audit.step(self.view.us(), self.term(), &self.members(), history, fence);
+    }
+
+    /// Returns whether this node keeps up with its cluster. A leader gets no reports, so each call
+    /// compares it with the other voters.
+    pub(crate) fn standing(&self) -> Standing {
+        let own = self.progress.applied.borrow().unwrap_or_default();
+        let seen = self.view.seen();
+        if seen.leader == Some(self.view.us()) {
+            let others = self.successors().into_iter();
+            let applied = others.map(|id| self.observer.metrics.peer(id).applied.get());
+            let report = Report {
+                term: seen.vote.leader_id.term,
+                committed: seen.committed.map_or(0, |id| id.index),
+                applied: applied.fold(own.index, u64::max),
+            };
+            self.inbound.catch_up.record(report, own);
+        }
+        self.inbound.catch_up.standing(own)
     }
 
     /// Returns the store that waits for a leader with its history, if there is one.

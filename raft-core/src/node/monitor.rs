@@ -43,10 +43,13 @@ use crate::reads::Reads;
 use crate::runtime::tasks::TaskSet;
 use crate::server::FormationService;
 use crate::telemetry::event::Event;
-use crate::types::status::StatusSummary;
+use crate::types::status::{Role, StatusSummary};
 
 /// Interval at which the log is asked whether it has failed.
 const LOG_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Interval at which a leader compares itself with the others, as often as they do with it.
+const STANDING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts the monitoring tasks of a node. Returns the TLS settings in use, which one of them
 /// updates.
@@ -84,6 +87,7 @@ pub(crate) fn start(
     tasks.spawn(StallWatch::new(config, engine, &storage.log).run());
     tasks.spawn(stalled_disk::report(Arc::clone(&storage.log), observer.task_errors.clone()));
     tasks.spawn(stalled_apply::run(engine.clone(), status.clone()));
+    tasks.spawn(follow_standing(engine.clone()));
     tasks.spawn(preference::run(engine.clone(), config.clone()));
     tasks.spawn(end_with_log(Arc::clone(&storage.log), tasks.clone()));
     let first = StatusSummary::from(&*status.borrow());
@@ -131,6 +135,15 @@ async fn end_with_log(log: Arc<dyn LogStore>, tasks: TaskSet) {
         if let Some(cause) = log.failed() {
             return tasks.fail(cause);
         }
+    }
+}
+
+/// Keeps the lag of a leader known, however seldom anybody asks for its readiness.
+async fn follow_standing(engine: Engine) {
+    let mut summary = engine.summary();
+    while summary.wait_for(|summary| summary.role == Role::Leader).await.is_ok() {
+        engine.standing();
+        sleep(STANDING_INTERVAL).await;
     }
 }
 

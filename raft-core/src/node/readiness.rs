@@ -1,16 +1,19 @@
 //! Decides whether a node should get callers.
 
+use crate::consensus::catch_up::Standing;
 use crate::error::ReadError;
 use crate::node::Node;
 use crate::types::readiness::{Condition, Readiness};
 use crate::types::status::{Role, Status};
 
-/// Maximum number of committed entries that a ready node has not applied yet: enough for a burst.
-const MAX_BEHIND: u64 = 1000;
-
 impl Node {
     /// Returns whether callers should use this node, with the reasons if not. It asks no other
     /// member, so a probe may call it often.
+    ///
+    /// A node has caught up once it has applied what the leader had committed and applied at most
+    /// three seconds ago. It has fallen behind when that was more than six seconds ago. Both times
+    /// grow by [`max_round_trip`](Node::max_round_trip). Never restart a node for being unready,
+    /// because catching up takes as long as the state and the network demand.
     ///
     /// A successful read is no substitute: a node with a new disk answers reads before it has the
     /// vote of its [predecessor](Node::predecessor), and stopping another then loses the quorum.
@@ -23,13 +26,12 @@ impl Node {
             is_met: status.role != Role::Stopped,
             detail: format!("node {}", status.node_id),
         };
+        let leader = leader(self, &status);
+        let standing = self.running.engine.standing();
+        let applied = applied(self, &status, standing, leader.is_met);
         Readiness {
-            conditions: [
-                running,
-                member(self, &status),
-                leader(self, &status),
-                applied(self, &status),
-            ],
+            conditions: [running, member(self, &status), leader, applied],
+            has_caught_up: standing.has_caught_up,
             awaited_voters: self.awaited_voters(),
             awaits_vote: awaits_vote(self, &status),
         }
@@ -69,16 +71,22 @@ fn leader(node: &Node, status: &Status) -> Condition {
     Condition { name: "leader", is_met, detail }
 }
 
-fn applied(node: &Node, status: &Status) -> Condition {
-    // This is large while the node is still catching up, for example from a snapshot.
-    let behind = status.committed.index.saturating_sub(status.applied.index);
+fn applied(node: &Node, status: &Status, standing: Standing, has_leader: bool) -> Condition {
+    // A node's own commit index never passes the end of its log, however much that lacks.
+    let committed = standing.committed.max(status.committed.index);
+    let behind = committed.saturating_sub(status.applied.index);
+    // If only the leader is missing, its condition says so.
+    let lags = !standing.has_caught_up && (has_leader || behind > 0);
     let is_fenced = node.is_fenced();
 
-    let detail = match status.applied.index {
+    let mut detail = match status.applied.index {
         _ if is_fenced => ReadError::Fenced.to_string(),
         0 => "nothing yet".into(),
         _ => format!("up to {}, {behind} behind", status.applied),
     };
-    let is_met = status.applied.index > 0 && behind <= MAX_BEHIND && !is_fenced;
-    Condition { name: "applied", is_met, detail }
+    // `deploy/rollout.sh` looks for these words.
+    if lags && !is_fenced && status.leader.is_some() {
+        detail += ", catching up";
+    }
+    Condition { name: "applied", is_met: status.applied.index > 0 && !lags && !is_fenced, detail }
 }

@@ -7,6 +7,7 @@ use std::fmt;
 #[derive(Clone, Debug)]
 pub struct Readiness {
     pub(crate) conditions: [Condition; 4],
+    pub(crate) has_caught_up: bool,
     pub(crate) awaited_voters: Option<usize>,
     /// Whether it is about to become the third voter, without which none can be spared.
     pub(crate) awaits_vote: bool,
@@ -36,6 +37,14 @@ impl Readiness {
     #[must_use]
     pub fn has_started(&self) -> bool {
         self.conditions.iter().all(|it| it.is_met)
+    }
+
+    /// Returns whether the node is known to keep up with its cluster, so that it can confirm writes
+    /// when another voter stops. That may also hold for a node that is not ready, such as a fenced
+    /// one.
+    #[must_use]
+    pub fn has_caught_up(&self) -> bool {
+        self.has_caught_up
     }
 
     /// Returns the reasons why the node is not ready, for people to read.

@@ -10,9 +10,9 @@ use tokio::time::{Instant, sleep};
 use super::distance::prepared;
 use crate::cluster::harness::metric;
 
-const MEGABIT: u64 = 1_000_000;
+pub(super) const MEGABIT: u64 = 1_000_000;
 
-async fn formed() -> (Cluster, NodeId) {
+pub(super) async fn formed() -> (Cluster, NodeId) {
     let cluster = prepared(|config| config.keep_entries = 0);
     cluster.start_all().await;
     cluster.form().await;
@@ -21,7 +21,7 @@ async fn formed() -> (Cluster, NodeId) {
     (cluster, leader)
 }
 
-async fn write(cluster: &Cluster, at: NodeId, count: usize, bytes: usize) {
+pub(super) async fn write(cluster: &Cluster, at: NodeId, count: usize, bytes: usize) {
     for _ in 0..count {
         cluster.node(at).propose(vec![b'x'; bytes], cluster.timeout()).await.unwrap();
     }
@@ -89,7 +89,12 @@ async fn a_chunk_that_takes_longer_than_the_stall_timeout_is_sent_once() {
 }
 
 /// Stops a member and purges `count` commands that it lacks.
-async fn leave_behind(cluster: &Cluster, leader: NodeId, away: NodeId, count: usize) -> Position {
+pub(super) async fn leave_behind(
+    cluster: &Cluster,
+    leader: NodeId,
+    away: NodeId,
+    count: usize,
+) -> Position {
     cluster.crash(away).await;
     write(cluster, leader, count, 100_000).await;
     let upto = cluster.node(leader).take_snapshot().await.unwrap();

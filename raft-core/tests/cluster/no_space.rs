@@ -159,6 +159,8 @@ async fn a_follower_without_room_for_a_snapshot_goes_on_and_takes_it_when_there_
     until("the next leader's tries", async || refused() > before + 2.0).await;
     assert_eq!(cluster.node(away).status().role, Role::Follower);
     assert!(room(&rooms, away).free_bytes() > 2 * MIB);
+    let readiness = || cluster.node(away).readiness();
+    until("its reason", async || readiness().to_string().contains("catching up")).await;
 
     // The error moves with the leadership.
     let reports = |id| cluster.node(id).task_errors().is_failing("snapshot-transfer");
@@ -170,6 +172,7 @@ async fn a_follower_without_room_for_a_snapshot_goes_on_and_takes_it_when_there_
     cluster.agree_on(&commands).await;
     assert_eq!(cluster.kept(away).with(|held| held.restores), 1);
     until("the end of the error", async || !reports(next.unwrap())).await;
+    until("readiness", async || readiness().is_ready()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -25,6 +25,7 @@ use tonic::Status;
 
 use crate::consensus::apply::Raft;
 use crate::consensus::apply::progress::Progress;
+use crate::consensus::catch_up::{CatchUp, Report};
 use crate::consensus::guards::Guards;
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log::{Log, id_of};
@@ -58,6 +59,8 @@ pub(crate) struct InboundCalls {
     pub(crate) lost: LostEntries,
     /// Time of the last message from a leader.
     pub(crate) heard: LeaderContact,
+    /// How far this node is behind its cluster.
+    pub(crate) catch_up: CatchUp,
     /// Progress of the applier.
     pub(crate) progress: Arc<Progress>,
     /// What keeps this node from serving or voting.
@@ -185,6 +188,11 @@ impl InboundCalls {
         let term = request.vote.leader_id.term;
         let agrees = self.log.check_agrees(term, request.prev_log_id, &request.entries).await;
         agrees.map_err(|error| Status::data_loss(error.to_string()))?;
+        if let Some(digest) = &digest {
+            let committed = request.leader_commit.map_or(0, |id| id.index);
+            let own = self.progress.applied.borrow().unwrap_or_default();
+            self.catch_up.record(Report { term, committed, applied: digest.index }, own);
+        }
         self.heard.record(from, term);
         self.clock.set(term, log_clock);
         if let Some(audit) = audit {

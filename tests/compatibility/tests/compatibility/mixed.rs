@@ -207,6 +207,27 @@ fn a_snapshot_passes_between_releases() {
     }
 }
 
+#[test]
+#[ignore = "needs a release: mixed.sh"]
+fn a_manager_that_follows_a_release_is_ready_only_with_all_accounts() {
+    let root = tempfile::tempdir().unwrap();
+    let mut site = Site::prepare(root.path(), New);
+    site.system.managers =
+        (1..).zip([Old, Old, New]).map(|(number, of)| site.manager(number, of, &[])).collect();
+    site.system.managers.iter_mut().for_each(Process::start);
+    (0..3).for_each(|index| site.system.await_manager(index));
+    site.system.managers[2].kill();
+    let missed = register_until(&site.system, "away", 200, &AtomicBool::new(false));
+
+    site.system.managers[2].start();
+    wait_until("the manager is ready", PATIENCE, || site.system.is_ready(2));
+    // Only this manager's own state can answer now.
+    site.system.managers[..2].iter_mut().for_each(Process::kill);
+    let data = site.system.data(3);
+    let status = New.run("telegraph-manager", &["status", "--data-dir", text(&data)]);
+    assert!(shown(&status).contains(&format!("accounts  {},", missed.len())), "{}", shown(&status));
+}
+
 /// Runs a case with an old alice and a new bob, and the reverse, at old and at new managers.
 fn in_every_mix(case: impl Fn(&mut Site)) {
     for managers in [Old, New] {
