@@ -81,6 +81,7 @@ pub fn describe(node: &Node, checks: [Check; 4], stop_requested: bool) -> Manage
         checks: checks.into(),
         stop_requested,
         accepts_vote: node.accepts_vote(),
+        has_caught_up: Some(node.readiness().has_caught_up()),
         ..ManagerStatus::default()
     }
 }
