@@ -4,6 +4,7 @@
 #![expect(clippy::print_stdout, reason = "a process marks where its output begins")]
 
 mod calls;
+mod catching_up;
 mod clients;
 mod cluster;
 mod embedded;

@@ -100,6 +100,9 @@ impl StateMachine for InMemory {
             self.0.clear();
         }
         let Command::Add(note) = command else { return without_state(command) };
+        while note == "held" && std::path::Path::new("hold").exists() {
+            std::thread::sleep(Duration::from_millis(10));
+        }
         self.0.push(note);
         Reply::Count(self.0.len() as u64)
     }

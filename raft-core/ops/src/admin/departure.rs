@@ -7,7 +7,7 @@ use telegraph_proto::admin::change_request::Change;
 use telegraph_proto::admin::{ChangeRequest, ClusterStatus, ManagerStatus, Member, Replacement};
 use tokio::time::sleep;
 
-use crate::admin::membership::change_anywhere;
+use crate::admin::membership::{change_anywhere, name};
 use crate::admin::status::{Describe, describe_all};
 use crate::program::Program;
 
@@ -16,6 +16,9 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// Time for one attempt to pass a vote. A change that has begun goes on after it.
 const PASS_TIMEOUT_MS: u32 = 1000;
+
+/// Committed entries that a member before 0.1.4 may lack and still count: enough for a burst.
+const MAX_LACKING: u64 = 1000;
 
 /// Waits until this node can stop without taking the majority away, and to that end has the vote of
 /// an absent member passed to a standby. Its status must say that it was asked to stop. `on_wait`
@@ -59,12 +62,28 @@ fn vote_to_pass(cluster: &ClusterStatus, attempt: usize) -> Option<Replacement> 
 /// Returns the members that could take a vote now.
 fn standbys(cluster: &ClusterStatus) -> impl Iterator<Item = &Member> + Clone {
     cluster.members.iter().filter(|member| {
-        !member.is_voter && member.status.as_ref().is_some_and(|it| it.accepts_vote && is_ready(it))
+        let accepts_vote = member.status.as_ref().is_some_and(|it| it.accepts_vote);
+        !member.is_voter && accepts_vote && is_ready(cluster, member)
     })
 }
 
-fn is_ready(status: &ManagerStatus) -> bool {
-    !status.stop_requested && status.checks.iter().all(|it| it.is_met)
+fn is_ready(cluster: &ClusterStatus, member: &Member) -> bool {
+    member.status.as_ref().is_some_and(|status| {
+        let passes_checks = status.checks.iter().all(|it| it.is_met);
+        !status.stop_requested && passes_checks && has_caught_up(cluster, status)
+    })
+}
+
+/// Returns whether a member can confirm a write without first receiving many others.
+fn has_caught_up(cluster: &ClusterStatus, status: &ManagerStatus) -> bool {
+    // Under load, indexes differ merely because the members answer at different moments. So they
+    // decide only for a member that cannot tell itself.
+    status.has_caught_up.unwrap_or_else(|| {
+        // The end of the log is 0 before release 0.1.2.
+        let held = status.last_log_index.max(status.committed_index);
+        let mut statuses = cluster.members.iter().flat_map(|it| &it.status);
+        statuses.all(|it| it.committed_index.saturating_sub(held) <= MAX_LACKING)
+    })
 }
 
 /// Returns `true` if the node `own`, which was asked to stop, can do so without taking the
@@ -82,7 +101,9 @@ fn is_expendable(cluster: &ClusterStatus, own: u64) -> bool {
         .collect();
     // Of two that are asked to stop, the one with the lower id goes first, so that they do not wait
     // for each other.
-    let staying = running.iter().filter(|(id, status)| !status.stop_requested || *id > own).count();
+    let staying = running.iter().filter(|(id, status)| !status.stop_requested || *id > own);
+    // A voter that catches up confirms no write yet. But it will, so it is worth waiting for.
+    let staying = staying.filter(|(_, status)| has_caught_up(cluster, status)).count();
     let is_lost = running.len() + 1 < majority;
     let all_stop = running.iter().all(|(_, status)| status.stop_requested)
         && standbys(cluster).next().is_none();
@@ -94,22 +115,30 @@ fn is_expendable(cluster: &ClusterStatus, own: u64) -> bool {
 /// voters that are ready count, because one that still catches up confirms no write.
 pub fn obstacle_to_restart(cluster: &ClusterStatus, names: &[String]) -> Option<String> {
     let voters = Vec::from_iter(cluster.members.iter().filter(|member| member.is_voter));
-    let ready = Vec::from_iter(voters.iter().filter(|it| it.status.as_ref().is_some_and(is_ready)));
+    let ready = Vec::from_iter(voters.iter().filter(|it| is_ready(cluster, it)));
     // An unknown name may be a voter's that is mistyped.
-    let is_needed = |name: &String| {
-        let is_named = |it: &Member| it.name == *name || it.node_id.to_string() == *name;
+    let is_needed = |given: &String| {
+        let is_named = |it: &Member| it.name == *given || it.node_id.to_string() == *given;
         ready.iter().any(|it| is_named(it)) || !cluster.members.iter().any(is_named)
     };
     let majority = voters.len() / 2 + 1;
-    let needed = names.iter().filter(|name| is_needed(name)).count();
+    let needed = names.iter().filter(|it| is_needed(it)).count();
     // They might all fail to return, which the cluster must outlast if they are a minority.
     let leaving = if needed + majority <= voters.len() { needed } else { 1 };
     let staying = ready.len().saturating_sub(leaving);
     // One or two voters can never spare one, and must be restarted all the same.
     let is_complete = !voters.is_empty() && ready.len() == voters.len();
-    (staying < majority && !is_complete).then(|| {
-        format!("{staying} of {} voters would be ready, and {majority} are needed", voters.len())
-    })
+    if staying >= majority || is_complete {
+        return None;
+    }
+
+    let mut obstacle =
+        format!("{staying} of {} voters would be ready, and {majority} are needed", voters.len());
+    let catches_up = |it: &ManagerStatus| it.leader_node_id != 0 && !has_caught_up(cluster, it);
+    for voter in voters.iter().filter(|it| it.status.as_ref().is_some_and(catches_up)) {
+        obstacle += &format!("; {} is catching up", name(voter));
+    }
+    Some(obstacle)
 }
 
 #[cfg(test)]
@@ -124,20 +153,35 @@ mod tests {
         Runs,
         Asked,
         Away,
+        CatchesUp,
+        /// Of a release that says nothing of its lag. It lacks so many entries.
+        Old(u64),
     }
-    use Voter::{Asked, Away, Runs};
+    use Voter::{Asked, Away, CatchesUp, Old, Runs};
 
-    /// Returns the places of the voters that were asked to stop and may.
-    fn expendable(voters: &[Voter]) -> Vec<usize> {
+    fn cluster_of(voters: &[Voter]) -> ClusterStatus {
         let member = |(node_id, voter): (u64, &Voter)| {
-            let check = Check { name: "running".into(), is_met: true, detail: String::new() };
-            let (checks, stop_requested) = (vec![check], *voter == Asked);
-            let status = ManagerStatus { checks, stop_requested, ..ManagerStatus::default() };
+            let (has_caught_up, lacking) = match *voter {
+                Old(lacking) => (None, lacking),
+                _ => (Some(*voter != CatchesUp), 0),
+            };
+            let status = ManagerStatus {
+                checks: vec![Check { name: "running".into(), is_met: true, detail: String::new() }],
+                stop_requested: *voter == Asked,
+                leader_node_id: 1,
+                committed_index: 5000 - lacking,
+                has_caught_up,
+                ..ManagerStatus::default()
+            };
             let status = Some(status).filter(|_| *voter != Away);
             Member { node_id, is_voter: true, status, ..Member::default() }
         };
-        let members = (0..).zip(voters).map(member).collect();
-        let cluster = ClusterStatus { members, ..ClusterStatus::default() };
+        ClusterStatus { members: (0..).zip(voters).map(member).collect(), ..Default::default() }
+    }
+
+    /// Returns the places of the voters that were asked to stop and may.
+    fn expendable(voters: &[Voter]) -> Vec<usize> {
+        let cluster = cluster_of(voters);
         let asked = (0..voters.len()).filter(|at| voters[*at] == Asked);
         asked.filter(|at| is_expendable(&cluster, *at as u64)).collect()
     }
@@ -150,6 +194,36 @@ mod tests {
         assert_eq!(expendable(&[Asked, Away, Away]), [0], "the majority is lost already");
         assert_eq!(expendable(&[Asked, Runs]), [0], "nobody is missed who could return");
         assert_eq!(expendable(&[Asked]), [0]);
+    }
+
+    #[test]
+    fn a_voter_that_catches_up_is_waited_for_and_is_not_lost() {
+        for behind in [CatchesUp, Old(3000)] {
+            assert!(expendable(&[Asked, Runs, behind]).is_empty());
+            assert!(expendable(&[Asked, Away, behind]).is_empty());
+            assert!(expendable(&[Asked, behind, behind]).is_empty());
+            assert_eq!(expendable(&[Asked, Runs, Runs, Runs, behind]), [0]);
+
+            let cluster = cluster_of(&[Runs, Runs, behind]);
+            let obstacle = obstacle_to_restart(&cluster, &["0".into()]).unwrap();
+            assert!(obstacle.ends_with("2 is catching up"), "{obstacle}");
+            assert_eq!(obstacle_to_restart(&cluster, &["2".into()]), None);
+        }
+        assert_eq!(expendable(&[Asked, Runs, Old(900)]), [0]);
+    }
+
+    #[test]
+    fn an_older_voter_counts_with_entries_of_whose_commit_it_has_not_heard() {
+        let mut cluster = cluster_of(&[Runs, Runs, Old(3000)]);
+        cluster.members[2].status.as_mut().unwrap().last_log_index = 5000;
+        assert_eq!(obstacle_to_restart(&cluster, &["0".into()]), None);
+    }
+
+    #[test]
+    fn a_voter_that_says_that_it_keeps_up_counts_whenever_it_was_asked() {
+        let mut cluster = cluster_of(&[Runs, Runs, Runs]);
+        cluster.members[2].status.as_mut().unwrap().committed_index = 1;
+        assert_eq!(obstacle_to_restart(&cluster, &["0".into()]), None);
     }
 
     #[test]
