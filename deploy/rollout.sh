@@ -314,6 +314,11 @@ wait_for_spare() {
   [[ -n $running ]] || return 0
   mapfile -t names < <(cut -d ' ' -f 1 <<<"$running")
   until said=$(can_restart "${names[@]}" 2>&1); do
+    if [[ -n $(catching_up) ]]; then
+      wait_for_catch_up || return
+      had_leader=yes began=$SECONDS
+      continue
+    fi
     [[ -n $had_leader ]] || in_parallel "$running" lacks_leader || had_leader=yes
     if ((SECONDS - began >= ${TELEGRAPH_PATIENCE:-120})); then
       # Managers that had no leader in all this time are part of no quorum, and the change may be the remedy.
@@ -323,6 +328,30 @@ wait_for_spare() {
         "Bring the others back, or accept an outage with up.sh --force" || return
     fi
     sleep 1
+  done
+}
+
+# Prints the voters that are catching up. Those before 0.1.4 do not say so, and only BEHIND shows it.
+catching_up() {
+  { manager status 2>/dev/null || true; } | awk '
+    $2 == "follower" { is_voter[$1] = 1; if ($3 + 0 > 1000) lags[$1] = 1 }
+    $2 == "applied:" && /catching up/ { lags[$1] = 1 }
+    END { for (name in lags) if (name in is_voter) print name }' | sort | paste -sd ' '
+}
+
+# Waits until no voter is catching up. By default, that may take the hour in which a manager may load its accounts.
+wait_for_catch_up() {
+  local names patience=$((30 * ${TELEGRAPH_PATIENCE:-120})) began=$SECONDS
+  names=$(catching_up)
+  [[ -z $names ]] || echo "waiting for $names to catch up" >&2
+  while [[ -n $names ]]; do
+    if ((SECONDS - began >= patience)); then
+      explain >&2
+      refuse "$names did not catch up within $patience s, and the rollout has stopped there. Check the disk and the" \
+        "network, and repeat the command" || return
+    fi
+    sleep 1
+    names=$(catching_up)
   done
 }
 

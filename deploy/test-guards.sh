@@ -212,6 +212,56 @@ test_a_volume_on_kubernetes_is_examined_while_the_others_exist() {
   ends 1 'old cluster' "$scripts/kubernetes/revive.sh" seats-1 restore -
 }
 
+# A cluster whose third voter is in the state `third` for the next `looks` calls of `status`, and then ready.
+mock_third_voter() {
+  # shellcheck source=/dev/null
+  source "$work/common.sh"
+  running_in() { echo manager-a-1; }
+  explain() { true; }
+  # The zone's own managers know no leader, which would let the rollout go on after its patience.
+  in_parallel() { true; }
+  sleep() { SECONDS=$((SECONDS + 10)); }
+  manager() {
+    local left
+    left=$(<"$work/looks")
+    if [[ $1 == member ]]; then
+      ((left <= 0)) || { echo 'no: 1 of 3 voters would be ready'; return 3; }
+    else
+      echo $((left - 1)) >"$work/looks"
+      printf '%s\n' 'manager-a-1  leader  0' 'public-1  standby  5000' 'public-1  applied: nothing yet, catching up'
+      ((left <= 0)) || printf '%b\n' "$third"
+    fi
+  }
+}
+
+test_a_rollout_waits_beyond_its_patience_for_a_voter_that_catches_up() {
+  mock_third_voter
+  local third
+  for third in 'manager-c-1  follower  5000' 'manager-c-1  follower  7\nmanager-c-1  applied: up to T1-I2, 7 behind, catching up'; do
+    echo 100 >"$work/looks"
+    ends 0 '^waiting for manager-c-1 to catch up$' wait_for_spare manager-a
+    (($(<"$work/looks") <= 0))
+    echo 1000 >"$work/looks"
+    ends 1 'manager-c-1 did not catch up within 3600 s' wait_for_spare manager-a
+  done
+
+  third='manager-c-1  away  -'
+  in_parallel() { false; }
+  echo 100 >"$work/looks"
+  ends 1 '^manager-a was left alone' wait_for_spare manager-a
+}
+
+test_no_probe_that_restarts_a_node_asks_for_its_readiness() {
+  local file
+  for file in "$scripts/Dockerfile" "$scripts/../raft-core/host/TUTORIAL.md"; do
+    ends 0 '^"health", "--live"]$' grep --only-matching --max-count 1 '"health".*' "$file"
+  done
+  # Stacks and Compose keep the check of the image.
+  ends 1 '^$' grep --perl-regexp 'healthcheck:(?! \{disable: true\})' "$scripts"/{compose,stack*}.yml
+  ends 0 '^/livez./livez$' sed -En '/(startup|liveness)Probe:/{n; s/.*path: (.*)\}/\1/p}' "$scripts/kubernetes/base/statefulset.yaml"
+  ends 0 '^TimeoutStartSec=infinity$' grep -E '^(Timeout(Start)?|Watchdog|RuntimeMax)Sec' "$scripts/systemd/telegraph-manager.service"
+}
+
 for name in $(compgen -A function test_); do
   ("$name")
   echo "ok  $name"

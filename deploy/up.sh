@@ -122,6 +122,7 @@ if [[ -n $is_new ]]; then
     refuse "the managers have backups but no data, and wait for a restore: run deploy/data.sh list, and then restore"
 fi
 wait_until "a leader, and all voters to answer" has_voters "${wanted_managers:-*}"
+wait_for_catch_up
 offer_roster
 [[ -z $port ]] || publish
 # An election may be under way.

@@ -61,7 +61,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 900
-          # This passes without a quorum, and while the pod waits for a restore.
+          # This passes without a quorum, and while the pod catches up or waits for a restore.
           livenessProbe:
             httpGet: {scheme: HTTPS, port: https, path: /livez}
             timeoutSeconds: 10
