@@ -1,6 +1,7 @@
 //! Background tasks that monitor a node and react to problems.
 
 mod address;
+mod blocked_runtime;
 mod certificate;
 mod clock;
 mod disk;
@@ -88,6 +89,7 @@ pub(crate) fn start(
     tasks.spawn(stalled_disk::report(Arc::clone(&storage.log), observer.task_errors.clone()));
     tasks.spawn(stalled_apply::run(engine.clone(), status.clone()));
     tasks.spawn(follow_standing(engine.clone()));
+    tasks.spawn(blocked_runtime::report(config.election_timeout_max, observer.task_errors.clone()));
     tasks.spawn(preference::run(engine.clone(), config.clone()));
     tasks.spawn(end_with_log(Arc::clone(&storage.log), tasks.clone()));
     let first = StatusSummary::from(&*status.borrow());

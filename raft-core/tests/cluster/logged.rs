@@ -160,3 +160,15 @@ async fn members_that_start_refuse_nobody_not_even_themselves() {
     let refused: Vec<_> = lines.take().into_iter().filter(|it| it.contains("refused")).collect();
     assert!(refused.is_empty(), "{refused:#?}");
 }
+
+#[tokio::test]
+async fn a_node_whose_runtime_was_blocked_says_so() {
+    let Ok(filter) = std::env::var(FILTER) else {
+        return run_alone("a_node_whose_runtime_was_blocked_says_so", "warn");
+    };
+    let lines = listen_to(&filter);
+    let cluster = SimulatedCluster::of(1).log(LogKind::Memory).start_typed::<Counter>().await;
+    std::thread::sleep(cluster.config(1).election_timeout_max * 3);
+    let names_it = |line: &String| line.contains("WARN") && line.contains("runtime was blocked");
+    cluster.wait("the warning", || lines.take().iter().any(names_it)).await;
+}
