@@ -14,7 +14,7 @@ use telegraph_test_support::{BUSY_ROUND_TRIP, PATIENCE, until};
 use crate::support::Site;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-struct Total(u64);
+pub(crate) struct Total(u64);
 
 impl StateMachine for Total {
     type Command = u64;

@@ -3,6 +3,7 @@
 #![cfg(test)]
 #![expect(clippy::print_stdout, reason = "a process marks where its output begins")]
 
+mod busy;
 mod calls;
 mod catching_up;
 mod clients;
