@@ -23,6 +23,13 @@ const LAG_CAUGHT_UP: Duration = Duration::from_secs(3);
 /// Lag from which a node has fallen behind. It outlasts an election or a hiccup of a disk.
 const LAG_FALLEN_BEHIND: Duration = Duration::from_secs(6);
 
+/// Time without progress in which a state machine with a backlog counts as hanging. It is far longer
+/// than a batch of a slow store.
+const HANGS_AFTER: Duration = Duration::from_secs(30);
+
+/// Number of committed entries that are no backlog yet: enough for a burst.
+const BURST_ENTRIES: u64 = 1000;
+
 /// Time after a long silence in which reports may be old ones, which have waited in the network.
 const STALE_FOR: Duration = Duration::from_millis(500);
 
@@ -41,6 +48,8 @@ pub(crate) struct Report {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Standing {
     pub(crate) has_caught_up: bool,
+    /// Whether its state machine has stood still before a backlog, as those of all members may.
+    pub(crate) hangs: bool,
     /// Highest commit index that a leader has reported.
     pub(crate) committed: u64,
 }
@@ -64,6 +73,8 @@ struct State {
     /// Time of the last goal that it has reached. Its lag is the time since then.
     current_at: Option<Instant>,
     has_caught_up: bool,
+    /// The index at which this node has a backlog, and since when.
+    stands_at: Option<(u64, Instant)>,
 }
 
 /// An index that the cluster had applied at some time.
@@ -105,7 +116,11 @@ impl CatchUp {
     pub(crate) fn standing(&self, applied: Position) -> Standing {
         let mut state = self.lock();
         self.judge(&mut state, applied);
-        Standing { has_caught_up: state.has_caught_up, committed: state.newest.committed }
+        Standing {
+            has_caught_up: state.has_caught_up,
+            hangs: state.stands_at.is_some_and(|(_, since)| since.elapsed() > HANGS_AFTER),
+            committed: state.newest.committed,
+        }
     }
 
     fn judge(&self, state: &mut State, applied: Position) {
@@ -126,6 +141,12 @@ impl CatchUp {
             state.has_caught_up = false;
         } else if lag <= LAG_CAUGHT_UP + self.round_trip && has_earlier_terms {
             state.has_caught_up = true;
+        }
+
+        if state.newest.committed.saturating_sub(applied.index) <= BURST_ENTRIES {
+            state.stands_at = None;
+        } else if state.stands_at.is_none_or(|(index, _)| index != applied.index) {
+            state.stands_at = Some((applied.index, Instant::now()));
         }
     }
 
@@ -209,6 +230,20 @@ mod tests {
         assert_eq!(verdicts(&caught_up().await, 60, slow).await, "+".repeat(60));
         let hanging = |second| [9000, 10 + second / 10 * 1000, 10];
         assert!(verdicts(&caught_up().await, 30, hanging).await.ends_with("+----"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_state_machine_that_stands_before_a_backlog_hangs_even_if_all_others_do() {
+        let node = caught_up().await;
+        let hangs = |index| node.standing(Position { term: 1, index }).hangs;
+        verdicts(&node, 60, |_| [1010, 10, 10]).await;
+        assert!(!hangs(10), "a burst is no backlog");
+
+        verdicts(&node, 60, |second| [9000, 10 + second / 20, 10 + second / 20]).await;
+        assert!(!hangs(12), "it is slow, but moves");
+
+        verdicts(&node, 30, |_| [9000, 12, 12]).await;
+        assert!(hangs(12) && !hangs(13));
     }
 
     #[tokio::test(start_paused = true)]

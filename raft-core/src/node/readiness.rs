@@ -87,6 +87,10 @@ fn applied(node: &Node, status: &Status, standing: Standing, has_leader: bool) -
     // `deploy/rollout.sh` looks for these words.
     if lags && !is_fenced && status.leader.is_some() {
         detail += ", catching up";
+    } else if standing.hangs {
+        detail += ", and the state machine hangs";
     }
-    Condition { name: "applied", is_met: status.applied.index > 0 && !lags && !is_fenced, detail }
+
+    let is_met = status.applied.index > 0 && !lags && !standing.hangs && !is_fenced;
+    Condition { name: "applied", is_met, detail }
 }
