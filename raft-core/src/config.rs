@@ -92,9 +92,11 @@ pub struct Config {
     /// Maximum number of append requests in flight to one member; default 128, so that commands
     /// seldom wait for a distant member's replies. None is sent while 16 MiB are in flight.
     pub append_window: usize,
-    /// Maximum number of commands that this node has proposed as leader and that are not applied
-    /// yet, even if their callers no longer wait; default 16,384. Further ones fail with
-    /// [`ProposeError::Overloaded`](crate::error::ProposeError::Overloaded).
+    /// Maximum number of commands that this node has accepted as leader and that are not applied
+    /// yet, even if their callers no longer wait; default 16,384. Further ones fail at once with
+    /// [`ProposeError::Overloaded`](crate::error::ProposeError::Overloaded). A slow state machine
+    /// needs no lower value, because the leader also
+    /// [judges each command by its deadline](crate::guide::guarantees#overload).
     pub max_pending_proposals: usize,
     /// Size of these commands at which further ones fail in the same way, in bytes; default
     /// 128 MiB. The last one that is accepted may exceed it. This bounds the memory of a leader

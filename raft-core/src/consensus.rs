@@ -7,7 +7,7 @@
 //!   it. `wire.rs` converts its types to messages.
 //! - `propose.rs`: proposals on the leader, and their outcome if it loses leadership.
 //!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has limits,
-//!   and `rounds.rs` lets concurrent proposals leave together.
+//!   `pace.rs` the estimate for them, and `rounds.rs` lets concurrent proposals leave together.
 //! - `log.rs`: the log, on top of `raft_core_log::LogStore`. It also persists votes and the
 //!   committed pointer.
 //! - `replication.rs`: messages between the engines of the members.
@@ -44,6 +44,7 @@ mod log_filter;
 mod log_time;
 mod membership;
 pub(crate) mod outcome;
+pub(crate) mod pace;
 pub(crate) mod propose;
 mod queued;
 pub(crate) mod refusal;

@@ -3,6 +3,7 @@
 //! - `forward.rs`: finds the leader, and waits for one if there is none.
 //! - `streams.rs`: streams of commands to leaders on other nodes.
 //! - `proposer.rs`: checks and limits on the leader, before a command goes to consensus.
+//! - `line.rs`: the commands that wait on an overloaded leader, outside the log.
 //!
 //! When the leader is lost, `forward.rs` sends a command again if it was certainly not proposed.
 //! The outcome of all others is unknown, and their callers receive that as an error. The streams,
@@ -14,5 +15,6 @@
 
 pub(crate) mod forward;
 pub(crate) mod founding;
+pub(crate) mod line;
 pub(crate) mod proposer;
 pub(crate) mod streams;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use raft_core_rpc::propose::Patience;
 use raft_core_rpc::reply::{CallResult, NotProcessed, Outcome};
 use raft_core_rpc::status::explain;
 use raft_core_types::allowance::allowance_ms;
@@ -43,12 +44,17 @@ pub(crate) enum LeaderClue {
     Nothing,
 }
 
-/// A proposal of this command; the leader adds its timestamp.
-impl Call for raft::Command {
+/// A proposal of a command; the leader adds its timestamp.
+pub(crate) struct Proposal {
+    pub(crate) command: raft::Command,
+    pub(crate) patience: Patience,
+}
+
+impl Call for Proposal {
     type Output = Outcome;
 
-    async fn ask(&self, member: &Connection, deadline: Instant) -> CallResult {
-        member.stream.propose(self.clone(), deadline).await
+    async fn ask(&self, member: &Connection, _: Instant) -> CallResult {
+        member.stream.propose_with(self.command.clone(), self.patience).await
     }
 
     fn clue(outcome: &Outcome) -> LeaderClue {

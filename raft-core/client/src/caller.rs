@@ -9,7 +9,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
 use raft_core_discovery::Discovery;
 use raft_core_net::lookup_problem;
-use raft_core_rpc::propose::RETRY_PAUSE;
+use raft_core_rpc::propose::{Patience, RETRY_PAUSE};
 use raft_core_rpc::reply::{NotProcessed, Outcome};
 use raft_core_types::error::ProposeError;
 use raft_core_types::member::ClusterId;
@@ -18,7 +18,7 @@ use telegraph_proto::raft;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::{debug, warn};
 
-use crate::call::{Call, LeaderClue};
+use crate::call::{Call, LeaderClue, Proposal};
 use crate::config::ClientConfig;
 use crate::connection::{Connection, Connector};
 use crate::error::ConnectError;
@@ -87,12 +87,12 @@ impl Caller {
     }
 
     /// Proposes a command. Sends it again only while it certainly was not proposed.
-    pub(crate) async fn propose(&self, command: raft::Command, deadline: Instant) -> Outcome {
+    pub(crate) async fn propose(&self, command: raft::Command, patience: Patience) -> Outcome {
         let (bytes, limit) = (command.payload.len(), self.inner.config.max_entry_bytes);
         if bytes > limit {
             return Err(ProposeError::TooLarge { bytes, limit });
         }
-        let outcome = self.run(&command, deadline).await;
+        let outcome = self.run(&Proposal { command, patience }, patience.deadline).await;
         outcome.unwrap_or_else(|detail| Err(ProposeError::NoLeader { detail }))
     }
 

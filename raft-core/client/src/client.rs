@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::Stream;
-use raft_core_rpc::propose::{self, Propose, deadline};
+use raft_core_rpc::propose::{self, Patience, Propose, deadline};
 use raft_core_rpc::session;
 use raft_core_types::applied::Applied;
 use raft_core_types::command::Command;
@@ -56,8 +56,8 @@ impl Client {
     }
 
     /// Proposes a command to the leader and waits until it is applied. The command is sent again
-    /// only while it cannot have been proposed. If too many other commands are in flight, fails at
-    /// once with [`ProposeError::Overloaded`].
+    /// only while it cannot have been proposed. If the leader has more to do than fits into
+    /// `timeout`, fails with [`ProposeError::Overloaded`], after half of that time at the latest.
     ///
     /// After an error, the command may still have been applied; see
     /// [`ProposeError::may_have_happened`]. A [`Session`] retries by itself in that case, and the
@@ -183,7 +183,15 @@ impl Propose for Client {
         command: raft::Command,
         deadline: Instant,
     ) -> Result<Applied, ProposeError> {
-        self.caller.propose(command, deadline).await
+        self.caller.propose(command, Patience::until(deadline)).await
+    }
+
+    async fn attempt_with(
+        &self,
+        command: raft::Command,
+        patience: Patience,
+    ) -> Result<Applied, ProposeError> {
+        self.caller.propose(command, patience).await
     }
 
     fn round_trip(&self) -> Duration {

@@ -16,6 +16,9 @@ const FIRST_LAP_PAUSE: Duration = Duration::from_millis(10);
 /// Maximum pause between two laps: a fraction of an election timeout.
 const LAP_PAUSE_MAX: Duration = Duration::from_millis(100);
 
+/// Number of times in a row that a leader without a quorum is asked, which takes half a second.
+const UNCONFIRMED_MAX: u32 = 25;
+
 /// State of one call's search for the leader.
 pub(crate) struct Search {
     deadline: Instant,
@@ -27,6 +30,8 @@ pub(crate) struct Search {
     hint: Option<String>,
     /// Number of hints followed in this lap, at most [`HINTS_MAX`].
     hints: u32,
+    /// Number of answers of a member that leads but cannot process the call.
+    unconfirmed: u32,
     lap_pause: Duration,
     /// Result of the last attempt, for a human.
     last: Option<String>,
@@ -43,6 +48,7 @@ impl Search {
             tried: Vec::new(),
             hint: None,
             hints: 0,
+            unconfirmed: 0,
             lap_pause: FIRST_LAP_PAUSE,
             last: None,
             awaited: None,
@@ -100,10 +106,16 @@ impl Search {
     }
 
     /// Records that `address` leads but cannot process the call yet, so that it is asked again.
+    /// Now and then the others are asked instead, because they may have replaced it.
     pub(crate) fn met_new_leader(&mut self, address: &str) {
         self.last =
             Some(format!("{address}: it is the leader, but a quorum has not confirmed it yet"));
-        self.hint = Some(address.to_owned());
+        self.unconfirmed += 1;
+        if self.unconfirmed.is_multiple_of(UNCONFIRMED_MAX) {
+            self.tried.push(address.to_owned());
+        } else {
+            self.hint = Some(address.to_owned());
+        }
     }
 
     /// Records that the attempt at `address` failed.

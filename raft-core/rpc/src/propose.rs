@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use futures_util::stream::{self, Stream, StreamExt as _};
+use raft_core_types::allowance::allowance;
 use raft_core_types::command::Command;
 use raft_core_types::error::ProposeError;
 use raft_core_types::id::SessionId;
@@ -27,6 +28,35 @@ const GROUPS: usize = 16;
 /// Upper limit of a timeout, so that adding it to the current time cannot overflow.
 const TIMEOUT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
+/// How long a caller waits for the outcome of one attempt.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Patience {
+    /// The caller's whole deadline, by which the leader judges whether it has room.
+    pub deadline: Instant,
+    /// For a command that can be repeated: the time without a sign of life from the leader after
+    /// which it may be lost.
+    silence: Option<Duration>,
+}
+
+impl Patience {
+    /// Waits until `deadline`, however silent the leader is.
+    #[must_use]
+    pub fn until(deadline: Instant) -> Patience {
+        Patience { deadline, silence: None }
+    }
+
+    pub(crate) fn unless_silent_for(self, silence: Duration) -> Patience {
+        Patience { silence: Some(silence), ..self }
+    }
+
+    /// Returns when the attempt ends, unless the leader gives a sign of life after `last_sign`.
+    #[must_use]
+    pub fn after(&self, last_sign: Instant) -> Instant {
+        self.silence.map_or(self.deadline, |silence| self.deadline.min(last_sign + silence))
+    }
+}
+
 /// A way to the leader. Members and remote clients implement it.
 pub trait Propose: Clone + Send + Sync + 'static {
     /// Sends a command to the leader and waits for its outcome until `deadline`. Sends it again
@@ -36,6 +66,16 @@ pub trait Propose: Clone + Send + Sync + 'static {
         command: raft::Command,
         deadline: Instant,
     ) -> impl Future<Output = Outcome> + Send;
+
+    /// The same, but it also ends if the leader has been silent for too long. By default, no sign of
+    /// life is ever seen.
+    fn attempt_with(
+        &self,
+        command: raft::Command,
+        patience: Patience,
+    ) -> impl Future<Output = Outcome> + Send {
+        self.attempt(command, patience.after(Instant::now()))
+    }
 
     /// The same for several commands at the same time. Returns the outcomes in order.
     fn attempt_all(
@@ -65,6 +105,12 @@ pub fn deadline(timeout: Duration) -> Instant {
     Instant::now() + timeout.min(TIMEOUT_MAX)
 }
 
+/// Returns the time until which a call that began at `began` may wait for room, or begin another
+/// attempt. The reply to a later one would probably miss the deadline, and leave the outcome open.
+pub(crate) fn last_start(began: Instant, deadline: Instant) -> Instant {
+    began + allowance(deadline.saturating_duration_since(began))
+}
+
 /// Creates a command in wire format, without a timestamp, which the leader adds.
 #[must_use]
 pub fn wire_command(command: Command, session: Option<raft::Session>) -> raft::Command {
@@ -74,7 +120,7 @@ pub fn wire_command(command: Command, session: Option<raft::Session>) -> raft::C
 }
 
 /// Proposes a command and waits until it is applied. A command that the leader refuses because too
-/// many others are in flight fails at once.
+/// many others are in flight is not sent again.
 pub async fn propose<P: Propose>(proposer: &P, command: Command, timeout: Duration) -> Outcome {
     let began = Instant::now();
     let outcome = proposer.attempt(wire_command(command, None), deadline(timeout)).await;
@@ -126,7 +172,7 @@ async fn propose_group<P: Propose, C: Into<Command>>(
         outcomes.push(Some(outcome).filter(|outcome| !is_overloaded(outcome)));
     }
     let outcomes = complete(commands, outcomes, |command| async move {
-        while Instant::now() + RETRY_PAUSE < deadline {
+        while Instant::now() + RETRY_PAUSE < last_start(began, deadline) {
             // There is room again once other commands have completed.
             sleep(RETRY_PAUSE).await;
             let outcome = proposer.attempt(command.clone(), deadline).await;

@@ -7,6 +7,8 @@
 //! processed, so that their callers can look for the current leader.
 
 use std::collections::{HashMap, VecDeque};
+use std::pin::pin;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use prost::Message as _;
 use raft_core_types::allowance::allowance_ms;
@@ -19,6 +21,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use tonic::transport::Channel;
 
+use crate::propose::Patience;
 use crate::reply::{CallResult, NotProcessed, read_reply};
 use crate::status::{explain, was_not_sent};
 
@@ -41,6 +44,9 @@ const OUTBOX: usize = 2;
 /// Service of a member, and the caller's identity for the first message of a stream to it.
 pub type Target = (RaftServiceClient<Channel>, raft::Caller);
 
+/// Time at which the member last said that it leads and still works on the commands sent to it.
+type LastSign = Arc<Mutex<Option<Instant>>>;
+
 type Requests = mpsc::Sender<raft::ProposeStreamRequest>;
 type Replies = Streaming<raft::ProposeStreamReply>;
 
@@ -48,6 +54,7 @@ type Replies = Streaming<raft::ProposeStreamReply>;
 #[derive(Clone, Debug)]
 pub struct ProposeStream {
     queue: mpsc::Sender<QueuedCommand>,
+    last_sign: LastSign,
 }
 
 /// A command whose caller waits for the answer.
@@ -77,8 +84,11 @@ impl ProposeStream {
         T: Fn() -> Option<Target> + Send + Sync + 'static,
     {
         let (queue, commands) = mpsc::channel(WINDOW);
-        let task = StreamTask { target, commands, waiting: VecDeque::new(), next_tag: 0 };
-        (ProposeStream { queue }, task.run())
+        let last_sign = Arc::new(Mutex::new(None));
+        let stream = ProposeStream { queue, last_sign: Arc::clone(&last_sign) };
+        let task =
+            StreamTask { target, commands, waiting: VecDeque::new(), next_tag: 0, last_sign };
+        (stream, task.run())
     }
 
     /// Returns whether the task has ended, so that no command can be sent any more.
@@ -90,19 +100,34 @@ impl ProposeStream {
     /// Sends a command and waits for its outcome until the deadline. Cancel safe: a command that
     /// was not sent when the future is dropped will never be.
     pub async fn propose(&self, command: raft::Command, deadline: Instant) -> CallResult {
+        self.propose_with(command, Patience::until(deadline)).await
+    }
+
+    /// The same, but it also ends if the member has been silent for too long.
+    pub async fn propose_with(&self, command: raft::Command, patience: Patience) -> CallResult {
         let (sending, mut sent) = oneshot::channel();
         let (answer, answered) = oneshot::channel();
-        let queued = QueuedCommand { command, deadline, sending, answer };
-        let carried = async {
+        let queued = QueuedCommand { command, deadline: patience.deadline, sending, answer };
+        let mut carried = pin!(async {
             // If this fails, `answered` does as well.
             let _ = self.queue.send(queued).await;
             answered.await.ok()
+        });
+
+        let mut until = patience.after(Instant::now());
+        let detail = loop {
+            match timeout_at(until, &mut carried).await {
+                Ok(Some(answer)) => return answer,
+                Ok(None) => break "the connection was abandoned",
+                Err(_) => {}
+            }
+            let last_sign = *self.last_sign.lock().unwrap_or_else(PoisonError::into_inner);
+            match last_sign.map(|at| patience.after(at)) {
+                Some(later) if later > until => until = later,
+                _ => break "there was no reply before the deadline",
+            }
         };
-        let detail = match timeout_at(deadline, carried).await {
-            Ok(Some(answer)) => return answer,
-            Ok(None) => "the connection was abandoned",
-            Err(_) => "there was no reply before the deadline",
-        };
+
         // From here on the command cannot be sent.
         sent.close();
         unanswered(sent.try_recv().is_ok(), detail)
@@ -116,6 +141,7 @@ struct StreamTask<T> {
     /// Commands taken from the queue and not sent yet, at most those of one message.
     waiting: VecDeque<QueuedCommand>,
     next_tag: u64,
+    last_sign: LastSign,
 }
 
 impl<T: Fn() -> Option<Target>> StreamTask<T> {
@@ -190,12 +216,18 @@ impl<T: Fn() -> Option<Target>> StreamTask<T> {
                     }
                 }
                 message = replies.message() => match message {
+                    Ok(Some(message)) if message.replies.is_empty() => self.note_sign(),
                     Ok(Some(message)) => deliver(message, sent),
                     Ok(None) => return "the member ended the stream".to_owned(),
                     Err(status) => return explain(&status),
                 },
             }
         }
+    }
+
+    /// Notes a sign of life. Replies do not count as one, because a deposed leader sends them too.
+    fn note_sign(&self) {
+        *self.last_sign.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
 
     /// Creates a message from the waiting commands and further ones in the queue, within the limits
@@ -262,7 +294,8 @@ mod tests {
 
     fn task() -> StreamTask<fn() -> Option<Target>> {
         let (_, commands) = mpsc::channel(1);
-        StreamTask { target: || None, commands, waiting: VecDeque::new(), next_tag: 7 }
+        let last_sign = LastSign::default();
+        StreamTask { target: || None, commands, waiting: VecDeque::new(), next_tag: 7, last_sign }
     }
 
     fn queued(bytes: usize) -> (QueuedCommand, Caller) {

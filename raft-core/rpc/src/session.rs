@@ -19,7 +19,7 @@ use telegraph_proto::raft;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use crate::propose::{Propose, deadline, wire_command};
+use crate::propose::{Propose, deadline, last_start, wire_command};
 use crate::reply::Outcome;
 use crate::session::retries::{Overload, settle};
 
@@ -221,7 +221,7 @@ impl<P: Propose> Session<P> {
     /// whether the command may have been applied or may still be.
     pub async fn propose(&self, command: impl Into<Command>, timeout: Duration) -> Outcome {
         let (began, deadline) = (Instant::now(), deadline(timeout));
-        let outcome = match self.numbers.take(deadline).await {
+        let outcome = match self.numbers.take(last_start(began, deadline)).await {
             Some(number) => self.propose_as(&number, command.into(), deadline).await,
             None => Err(ProposeError::Overloaded),
         };

@@ -48,6 +48,7 @@ use crate::consensus::apply::snapshot_build::{
 use crate::consensus::apply::term_gaps::TermGaps;
 use crate::consensus::apply::transaction::{Committed, Transaction};
 use crate::consensus::log::{Log, damaged};
+use crate::consensus::pace::{Load, Pace};
 use crate::consensus::types::{
     LogId, Payload, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, position,
 };
@@ -287,10 +288,14 @@ impl Applier {
     /// Runs a transaction of that many entries in the state machine. A failure stops the node.
     async fn commit(&mut self, transaction: Transaction, entries: usize) -> io::Result<Committed> {
         self.observer.metrics.apply_entries.value(entries as u64);
+        let bytes = transaction.decided.entries.iter().map(|entry| entry.payload.len()).sum();
         let given = Instant::now();
         let committed = self.machine.run_apply(entries, |machine| transaction.run(machine)).await?;
         let committed = committed.map_err(|error| failed(&self.fatal_error, error))?;
-        self.observer.metrics.apply.time(given.elapsed());
+
+        let took = given.elapsed();
+        self.observer.metrics.apply.time(took);
+        self.progress.pace().add(Pace::of(Load { commands: entries, bytes }, took));
         Ok(committed)
     }
 

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::consensus::Engine;
 use crate::consensus::apply::engine_records::LEAP_MAX_MS;
-use crate::consensus::in_flight::{InFlight, Load};
+use crate::consensus::in_flight::Permit;
 use crate::consensus::log_clock::Reading;
 use crate::consensus::refusal::NotLeading;
 use crate::consensus::replication::clocks::VoterClocks;
@@ -189,12 +189,10 @@ impl Engine {
             serving_since_unix_ms: self.serving_since(time_unix_ms),
             ..Default::default()
         };
-        // A round covers the longest outage that is believed.
-        let round = InFlight::new(Load { commands: 4400, bytes: usize::MAX });
-        let permits = (0..lag_ms.div_ceil(LEAP_MAX_MS)).map_while(|_| round.admit(0));
         let mut last = None;
-        for permit in Vec::from_iter(permits) {
-            last = Some(self.submit(&tick, Some(term), permit).await.ok()?);
+        // A round covers the longest outage that is believed.
+        for _ in 0..lag_ms.div_ceil(LEAP_MAX_MS).min(4400) {
+            last = Some(self.submit(&tick, Some(term), Permit::unlimited()).await.ok()?);
         }
         let mut last = last?;
         while timeout(STAMP_WAIT, self.answer(&mut last)).await.is_err() {

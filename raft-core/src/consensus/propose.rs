@@ -12,8 +12,9 @@ use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
 use crate::consensus::Engine;
-use crate::consensus::in_flight::Permit;
+use crate::consensus::in_flight::{Applying, Permit};
 use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
+use crate::consensus::pace::Pace;
 use crate::consensus::queued::Queued;
 use crate::consensus::refusal::NotLeading;
 use crate::consensus::responder::Timed;
@@ -177,6 +178,18 @@ impl Engine {
             return NotLeading::NotNow;
         }
         NotLeading::NotLeader(to.leader_id.or(seen.leader))
+    }
+}
+
+impl Applying for Engine {
+    fn pace(&self) -> Pace {
+        *self.progress.pace()
+    }
+
+    fn unapplied(&self) -> usize {
+        let logged = self.log.store().state().last.map_or(0, |last| last.index);
+        let applied = self.progress.applied.borrow().map_or(0, |last| last.index);
+        logged.saturating_sub(applied) as usize
     }
 }
 

@@ -42,7 +42,7 @@ impl<C: RaftTypeConfig, T: OptionalSend + 'static> Responder<C, T> for Timed<T> 
     fn on_complete(self, result: T) {
         let Timed { reply, permit, .. } = self;
         // The caller may propose its next command at once.
-        drop(permit);
+        permit.answered();
         // The caller may have stopped waiting.
         let _ = reply.send(result);
     }

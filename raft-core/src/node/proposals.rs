@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::Stream;
-use raft_core_rpc::propose::{self, Propose, deadline, wire_command};
+use raft_core_rpc::propose::{self, Patience, Propose, deadline, wire_command};
 use raft_core_types::applied::Applied;
 use raft_core_types::command::Command;
 use raft_core_types::error::ProposeError;
@@ -17,8 +17,9 @@ use crate::types::checked_types::CheckedTypes;
 
 impl Node {
     /// Proposes a command, here or on the leader, and waits until the leader has applied it. If
-    /// there is no leader, waits for one until `timeout` has passed. If too many other commands are
-    /// in flight, fails at once with [`ProposeError::Overloaded`].
+    /// there is no leader, waits for one until `timeout` has passed. If the leader has
+    /// [more to do](crate::guide::guarantees#overload) than fits into `timeout`, fails with
+    /// [`ProposeError::Overloaded`], after half of that time at the latest.
     ///
     /// After an error, the command may still have been applied; see
     /// [`ProposeError::may_have_happened`]. A [`Session`](crate::command::Session) retries by
@@ -102,7 +103,15 @@ impl Propose for Node {
         command: proto::Command,
         deadline: Instant,
     ) -> Result<Applied, ProposeError> {
-        self.running.forward.propose(command, deadline).await
+        self.running.forward.propose(command, Patience::until(deadline)).await
+    }
+
+    async fn attempt_with(
+        &self,
+        command: proto::Command,
+        patience: Patience,
+    ) -> Result<Applied, ProposeError> {
+        self.running.forward.propose(command, patience).await
     }
 
     async fn attempt_all(

@@ -319,7 +319,7 @@ fn open(
     let NodeParts { config, storage, members, engine, tasks, .. } = &parts;
     let (observer, end_of_tasks) = (storage.observer.clone(), tasks.ended().clone());
     let proposer =
-        Arc::new(Proposer::new(config, &parts.options, engine.clone(), members, &parts.machine));
+        Proposer::start(config, &parts.options, engine.clone(), members, &parts.machine, tasks);
     let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
     let assembly = formation::assembling(&parts);
     let service = Service {

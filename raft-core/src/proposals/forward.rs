@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use raft_core_rpc::propose::{RETRY_PAUSE, complete};
+use raft_core_rpc::propose::{Patience, RETRY_PAUSE, complete};
 use raft_core_rpc::reply::{CallResult, Outcome};
 use raft_core_types::error::ProposeError;
 use raft_core_types::member::NodeId;
@@ -18,7 +18,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::consensus::Engine;
 use crate::consensus::refusal::NotLeading;
 use crate::error::ReadError;
-use crate::proposals::proposer::{Proposer, late};
+use crate::proposals::line::Offer;
+use crate::proposals::proposer::{Proposer, late, own_deadline};
 use crate::proposals::streams::ProposeStreams;
 use crate::telemetry::metrics::Rpc;
 use crate::types::status::{Role, Status};
@@ -39,7 +40,8 @@ pub(crate) struct Forward {
 impl Forward {
     /// Proposes a command on the leader, and waits for one if there is none. Sends it again only
     /// while it certainly was not proposed.
-    pub(crate) async fn propose(&self, command: proto::Command, deadline: Instant) -> Outcome {
+    pub(crate) async fn propose(&self, command: proto::Command, patience: Patience) -> Outcome {
+        let deadline = patience.deadline;
         in_time(deadline)?;
         // A command that is too large would fail all others in its message.
         self.proposer.check(&command)?;
@@ -54,12 +56,12 @@ impl Forward {
             }
             match self.engine.leader() {
                 Some(leader) if leader == self.proposer.node_id() => {
-                    match self.proposer.propose(command.clone(), None, deadline).await {
+                    match self.proposer.propose(command.clone(), None, patience).await {
                         Ok(outcome) => return outcome,
                         Err(why) => last = Some(format!("node {leader}: {why}")),
                     }
                 }
-                Some(leader) => match self.forward(leader, command.clone(), deadline).await {
+                Some(leader) => match self.forward(leader, command.clone(), patience).await {
                     Ok(outcome) => return outcome,
                     Err(why) => last = Some(format!("node {leader}: {why}")),
                 },
@@ -81,14 +83,18 @@ impl Forward {
         deadline: Instant,
     ) -> Vec<Outcome> {
         let mut outcomes = vec![None; commands.len()];
-        if self.engine.leader() == Some(self.proposer.node_id()) && in_time(deadline).is_ok() {
-            let submitted = self.proposer.submit_all(commands.clone()).await;
+        if self.proposer.leads() && in_time(deadline).is_ok() {
+            let own = own_deadline(Instant::now(), deadline);
+            let offer = |command| Offer { command, term: None, deadline: own };
+            let offers = commands.iter().cloned().map(offer).collect();
+            let submitted = self.proposer.submit_all(offers).await;
             for (mut pending, outcome) in submitted.into_iter().zip(&mut outcomes) {
                 let result = timeout_at(deadline, self.proposer.answer(&mut pending)).await;
                 *outcome = result.unwrap_or_else(|_| late()).ok();
             }
         }
-        complete(commands, outcomes, |command| self.propose(command, deadline)).await
+        complete(commands, outcomes, |command| self.propose(command, Patience::until(deadline)))
+            .await
     }
 
     /// Proposes a command on this node only, if it leads `term`.
@@ -99,9 +105,10 @@ impl Forward {
         deadline: Instant,
     ) -> Outcome {
         in_time(deadline)?;
+        let patience = Patience::until(deadline);
         let mut status = self.status.clone();
         loop {
-            let why = match self.proposer.propose(command.clone(), Some(term), deadline).await {
+            let why = match self.proposer.propose(command.clone(), Some(term), patience).await {
                 Ok(outcome) => return outcome,
                 Err(NotLeading::NotLeader(leader)) => {
                     let leader = self.proposer.member(leader);
@@ -120,12 +127,13 @@ impl Forward {
         &self,
         leader: NodeId,
         command: proto::Command,
-        deadline: Instant,
+        patience: Patience,
     ) -> CallResult {
         self.engine.observer().metrics.forwarded_proposals.one();
-        let answer = self.propose_streams.to(leader).propose(command, deadline).await;
+        let began = Instant::now();
+        let answer = self.propose_streams.to(leader).propose_with(command, patience).await;
         let unknown = matches!(answer, Ok(Err(ProposeError::Timeout { .. })));
-        if unknown && Instant::now() >= deadline {
+        if unknown && Instant::now() >= patience.after(began) {
             self.engine.observer().metrics.deadline(Rpc::Propose);
         }
         answer

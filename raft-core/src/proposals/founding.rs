@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::consensus::Engine;
-use crate::consensus::in_flight::{InFlight, Load};
+use crate::consensus::in_flight::Permit;
 use crate::membership::abilities::Abilities;
 use crate::types::upgrade::RULES;
 
@@ -88,9 +88,9 @@ impl Founding {
             Some(false) => self.is_open.store(false, Ordering::Relaxed),
             // The entry has no time, so that log time still begins with the first command.
             Some(true) => {
-                if let Some(permit) = InFlight::new(Load { commands: 1, bytes: 1 }).admit(0)
-                    && engine.submit(&rules_entry(), Some(term), permit).await.is_ok()
-                {
+                let submitted =
+                    engine.submit(&rules_entry(), Some(term), Permit::unlimited()).await;
+                if submitted.is_ok() {
                     *submitted_in = term;
                 }
             }

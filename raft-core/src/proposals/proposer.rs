@@ -6,24 +6,31 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use raft_core_rpc::propose::Patience;
 use raft_core_rpc::reply::Outcome;
+use raft_core_types::allowance::allowance;
 use raft_core_types::applied::Applied;
 use raft_core_types::codec::{with_nesting_levels, within_limits};
 use raft_core_types::error::ProposeError;
 use raft_core_types::member::{Member, NodeId};
 use telegraph_proto::raft::Command;
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::mpsc;
+use tokio::sync::oneshot::error::TryRecvError;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::config::Config;
 use crate::consensus::Engine;
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::sessions::fill::RESERVED_SESSIONS;
-use crate::consensus::in_flight::{InFlight, Load, Permit};
-use crate::consensus::propose::{ProposalResult, Submitted};
+use crate::consensus::in_flight::{InFlight, Permit};
+use crate::consensus::pace::Load;
+use crate::consensus::propose::ProposalResult;
 use crate::consensus::refusal::NotLeading;
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::proposals::founding::Founding;
+use crate::proposals::line::{Line, Offer, Pending, Waiter};
+use crate::runtime::tasks::TaskSet;
 use crate::storage::disk_space::LowDisk;
 use crate::types::checked_types::CheckedTypes;
 use crate::types::start_options::StartOptions;
@@ -38,6 +45,12 @@ const RECORDING_WAIT: Duration = Duration::from_secs(10);
 /// Time for which commands wait until a voter reports its version, as it does when it connects.
 const REPORTING_WAIT: Duration = Duration::from_secs(1);
 
+/// Longest time for which commands stay in the line of a node that no longer leads.
+const LEAD_CHECK: Duration = Duration::from_millis(50);
+
+/// What has become of a command that was in the line when the node stopped.
+const STOPPED: Pending = Pending::Answered(Err(NotLeading::Stopped));
+
 /// A term, the voters whose versions are awaited in it, and the limit of the wait.
 type Awaited = (u64, Vec<NodeId>, Duration);
 
@@ -47,6 +60,8 @@ pub(crate) struct Proposer {
     engine: Engine,
     registry: Arc<MemberRegistry>,
     pub(crate) in_flight: Arc<InFlight>,
+    /// The way into the line. Each waiter holds a permit, which bounds it.
+    line: mpsc::UnboundedSender<Waiter>,
     entry_bytes: usize,
     max_nesting: u32,
     low_disk: Arc<LowDisk>,
@@ -60,18 +75,22 @@ pub(crate) struct Proposer {
 }
 
 impl Proposer {
-    /// Creates a proposer with the configured limits.
-    pub(crate) fn new(
+    /// Creates a proposer with the configured limits, and spawns the task that serves its line.
+    pub(crate) fn start(
         config: &Config,
         options: &StartOptions,
         engine: Engine,
         members: &MemberClient,
         machine: &Machine,
-    ) -> Proposer {
+        tasks: &TaskSet,
+    ) -> Arc<Proposer> {
         let typed = machine.typed.clone();
         let (commands, bytes) = (config.max_pending_proposals, config.max_pending_bytes);
         let abilities = Arc::clone(&members.abilities);
-        Proposer {
+        // One round trip for the command, and as much for the round before it and for the disks.
+        let usual = config.max_round_trip() * 2;
+        let (line, arrivals) = mpsc::unbounded_channel();
+        let proposer = Arc::new(Proposer {
             founding: Founding::new(engine.clone(), abilities, options.keep_old_rules).into(),
             low_disk: Arc::clone(&engine.observer().low_disk),
             engine,
@@ -81,10 +100,13 @@ impl Proposer {
             typed,
             frees_space: machine.frees_space,
             awaited_versions: Mutex::default(),
-            in_flight: InFlight::new(Load { commands, bytes }),
+            in_flight: InFlight::new(Load { commands, bytes }, usual),
+            line,
             entry_bytes: config.max_entry_bytes,
             max_nesting: options.max_nesting,
-        }
+        });
+        tasks.spawn(Arc::clone(&proposer).serve_line(arrivals));
+        proposer
     }
 
     /// Rejects commands that no leader accepts: too large for an entry, or with an invalid session
@@ -110,21 +132,50 @@ impl Proposer {
 
     /// Submits commands to consensus in this order. Commands that arrive while consensus is busy
     /// share its next append.
-    pub(crate) async fn submit_all(&self, commands: Vec<Command>) -> Vec<Pending> {
-        let (stamp, mut pending) = (self.engine.stamp().await, Vec::with_capacity(commands.len()));
-        for command in commands {
-            pending.push(self.submit(command, stamp, None).await);
+    pub(crate) async fn submit_all(&self, offers: Vec<Offer>) -> Vec<Pending> {
+        let (stamp, mut pending) = (self.engine.stamp().await, Vec::with_capacity(offers.len()));
+        for offer in offers {
+            pending.push(self.submit(offer, stamp, None).await);
         }
         self.engine.end_batch(pending.len());
         pending
     }
 
+    /// Submits the commands of the line as their turns come.
+    async fn serve_line(self: Arc<Self>, mut arrivals: mpsc::UnboundedReceiver<Waiter>) {
+        let mut line = Line::default();
+        loop {
+            let now = Instant::now();
+            let next_look = line.next_refusal().map(|at| at.min(now + LEAD_CHECK));
+            tokio::select! {
+                biased;
+                Some(waiter) = arrivals.recv() => line.push(waiter),
+                () = self.in_flight.room.notified() => {}
+                () = sleep_until(next_look.unwrap_or(now)), if next_look.is_some() => {}
+            }
+
+            if !self.leads() {
+                line.send_back(NotLeading::NotLeader(self.engine.leader()));
+            }
+            while let Some(Waiter { offer, permit, caller, .. }) = line.next(&self.engine) {
+                // The time and all checks are renewed, because the command may have waited long.
+                let pending = self.submit(offer, self.engine.stamp().await, Some(permit)).await;
+                // Nothing is awaited in between, so a caller whose sender is dropped knows that its
+                // command was not proposed.
+                let _ = caller.send(pending);
+            }
+        }
+    }
+
+    /// Submits a command, refuses it, or puts it into the line. One that comes from the line has
+    /// its permit already.
     async fn submit(
         &self,
-        command: Command,
+        offer: Offer,
         stamp: Result<u64, NotLeading>,
-        term: Option<u64>,
+        permit: Option<Permit>,
     ) -> Pending {
+        let command = &offer.command;
         let stamp = match command.session.as_ref().is_some_and(|session| session.accepts_clock) {
             true => stamp.and(self.engine.wall_of_majority().ok_or(NotLeading::NotNow)),
             false => stamp,
@@ -148,20 +199,30 @@ impl Proposer {
         if self.founding.is_open() {
             Box::pin(self.founding.switch()).await;
         }
-        if let Some(outcome) = self.answer_key_opening(&command) {
+        if let Some(outcome) = self.answer_key_opening(command) {
             return Pending::Answered(Ok(outcome));
         }
-        let permit = match self.accept(&command) {
+        let mut permit = match self.accept(command, permit) {
             Ok(permit) => permit,
             Err(ProposeError::VersionNotReadable { version, by }) if self.awaits(version, &by) => {
                 return Pending::Answered(Err(NotLeading::NotNow));
             }
             Err(error) => return Pending::Answered(Ok(Err(error))),
         };
-        let decodable = match self.judge(&command) {
+        let decodable = match self.judge(command) {
             Ok(decodable) => decodable,
             Err(error) => return Pending::Answered(Ok(Err(error))),
         };
+
+        // The opening of a session is no work for the state machine, so it need not wait.
+        if is_application && !permit.enter(offer.deadline, &self.engine) {
+            let (waiter, pending) = Waiter::new(offer, permit);
+            // If the node has stopped, the caller learns that from the dropped waiter.
+            let _ = self.line.send(waiter);
+            return pending;
+        }
+
+        let Offer { command, term, .. } = offer;
         let serving_since_unix_ms = self.engine.serving_since(time_unix_ms);
         let command = Command { time_unix_ms, decodable, serving_since_unix_ms, ..command };
         match self.engine.submit(&command, term, permit).await {
@@ -172,17 +233,27 @@ impl Proposer {
 
     /// Waits for the answer to a submitted command. Cancel safe.
     pub(crate) async fn answer(&self, pending: &mut Pending) -> ProposalResult {
-        match pending {
-            Pending::Answered(answer) => answer.clone(),
-            Pending::Submitted(submitted) => self.engine.answer(submitted).await,
+        loop {
+            *pending = match pending {
+                Pending::Answered(answer) => return answer.clone(),
+                Pending::Waiting(next) => next.await.unwrap_or(STOPPED),
+                Pending::Submitted(submitted) => return self.engine.answer(submitted).await,
+            };
         }
     }
 
     /// Returns the answer to a submitted command if it is known.
     pub(crate) fn try_answer(&self, pending: &mut Pending) -> Option<ProposalResult> {
-        match pending {
-            Pending::Answered(answer) => Some(answer.clone()),
-            Pending::Submitted(submitted) => self.engine.try_answer(submitted),
+        loop {
+            *pending = match pending {
+                Pending::Answered(answer) => return Some(answer.clone()),
+                Pending::Waiting(next) => match next.try_recv() {
+                    Ok(next) => next,
+                    Err(TryRecvError::Closed) => STOPPED,
+                    Err(TryRecvError::Empty) => return None,
+                },
+                Pending::Submitted(submitted) => return self.engine.try_answer(submitted),
+            };
         }
     }
 
@@ -192,10 +263,28 @@ impl Proposer {
         &self,
         command: Command,
         term: Option<u64>,
-        deadline: Instant,
+        patience: Patience,
     ) -> ProposalResult {
-        let mut pending = self.submit(command, self.engine.stamp().await, term).await;
-        timeout_at(deadline, self.answer(&mut pending)).await.unwrap_or_else(|_| late())
+        let now = Instant::now();
+        let offer = Offer { command, term, deadline: own_deadline(now, patience.deadline) };
+        let mut pending = self.submit(offer, self.engine.stamp().await, None).await;
+
+        let mut until = patience.after(now);
+        loop {
+            if let Ok(answer) = timeout_at(until, self.answer(&mut pending)).await {
+                return answer;
+            }
+            // While this node leads, the command is not lost, and a copy would only add to the load.
+            if until == patience.deadline || !self.leads() {
+                return late();
+            }
+            until = patience.after(Instant::now());
+        }
+    }
+
+    /// Returns whether this node leads, and has heard from a quorum recently.
+    pub(crate) fn leads(&self) -> bool {
+        self.engine.leader() == Some(self.node_id())
     }
 
     /// Id of this node.
@@ -274,9 +363,13 @@ impl Proposer {
 
     /// Counts a command as in flight. Fails if it cannot be accepted now: too many others are in
     /// flight, disk space is low, or a voter cannot read its version.
-    fn accept(&self, command: &Command) -> Result<Permit, ProposeError> {
+    fn accept(&self, command: &Command, permit: Option<Permit>) -> Result<Permit, ProposeError> {
         self.check(command)?;
-        let permit = self.in_flight.admit(command.payload.len()).ok_or(ProposeError::Overloaded)?;
+        let permit = match permit {
+            Some(permit) => permit,
+            None if is_of_the_engine(command) => Permit::unlimited(),
+            None => self.in_flight.admit(command.payload.len()).ok_or(ProposeError::Overloaded)?,
+        };
         if self.low_disk.refuses() && !self.relieves_disk(command) {
             return Err(ProposeError::LowDisk);
         }
@@ -310,13 +403,17 @@ impl Proposer {
     }
 }
 
-/// A command that was submitted to consensus.
-#[derive(Debug)]
-pub(crate) enum Pending {
-    /// The answer is known.
-    Answered(ProposalResult),
-    /// Consensus has not answered yet.
-    Submitted(Submitted),
+/// Returns whether a command changes a setting of the engine, such as the limits of keys.
+fn is_of_the_engine(command: &Command) -> bool {
+    let Some(session) = &command.session else { return false };
+    let has_no_id = session.client_id.iter().all(|byte| *byte == 0);
+    session.sequence == 0 && has_no_id && command.payload.is_empty()
+}
+
+/// Returns the deadline by which a caller on this node is judged. It is the one that a follower
+/// would send, so that the leader's own callers do not outlast all others in the line.
+pub(crate) fn own_deadline(now: Instant, deadline: Instant) -> Instant {
+    now + allowance(deadline.saturating_duration_since(now))
 }
 
 /// Answer to a command that was submitted but not applied before its deadline.

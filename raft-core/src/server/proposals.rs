@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use futures_util::stream::{self, Stream, StreamExt as _};
 use prost::Message as _;
+use raft_core_rpc::propose::Patience;
 use raft_core_rpc::propose_stream::{MESSAGE_BYTES, MESSAGE_COMMANDS, WINDOW};
 use raft_core_rpc::reply::write_reply;
 use raft_core_types::error::ProposeError;
@@ -21,7 +22,8 @@ use tonic::{Status, Streaming};
 
 use crate::consensus::propose::ProposalResult;
 use crate::consensus::refusal::NotLeading;
-use crate::proposals::proposer::{Pending, Proposer, late};
+use crate::proposals::line::{Offer, Pending};
+use crate::proposals::proposer::{Proposer, late};
 use crate::server::{
     DEADLINE_MAX, ProposeReplies, Remote, Service, first_message, requested_timeout,
 };
@@ -34,6 +36,10 @@ const MESSAGE_COMMANDS_MAX: usize = 4096;
 /// and answered, in their order. Without a quorum, one may wait while later ones are refused.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Interval at which a leader tells a caller that it still works on its commands. It is a quarter
+/// of the silence after which a session takes a command for lost.
+const SIGN_INTERVAL: Duration = Duration::from_millis(500);
+
 /// Member's side of a proposal stream.
 struct ProposalStream<R> {
     proposer: Arc<Proposer>,
@@ -44,6 +50,7 @@ struct ProposalStream<R> {
     /// [`WINDOW`], further ones wait in the connection.
     pending: VecDeque<PendingReply>,
     next_sweep: Instant,
+    next_sign: Instant,
 }
 
 /// A command whose caller waits for the reply.
@@ -77,6 +84,7 @@ impl Service {
             has_ended: false,
             pending: VecDeque::new(),
             next_sweep: Instant::now() + SWEEP_INTERVAL,
+            next_sign: Instant::now() + SIGN_INTERVAL,
         };
         Ok(Box::pin(stream::unfold(proposals, |mut proposals| async move {
             let replies = proposals.next().await?;
@@ -93,8 +101,8 @@ impl Service {
         let ProposeRequest { caller, command, deadline_ms } = request;
         self.admit(Rpc::Propose, at, caller.as_ref()).await?;
         let command = command.ok_or_else(|| Status::invalid_argument("the command is missing"))?;
-        let deadline = Instant::now() + requested_timeout(deadline_ms);
-        Ok(write(&self.proposer, self.proposer.propose(command, None, deadline).await))
+        let patience = Patience::until(Instant::now() + requested_timeout(deadline_ms));
+        Ok(write(&self.proposer, self.proposer.propose(command, None, patience).await))
     }
 
     pub(crate) fn not_leader(&self, leader: Option<NodeId>) -> NotLeader {
@@ -107,7 +115,8 @@ where
     R: Stream<Item = Result<ProposeStreamRequest, Status>> + Unpin,
 {
     /// Proposes commands as they arrive until some have an answer, and returns these. Returns
-    /// `None` when all commands are answered and no more can arrive.
+    /// `None` when all commands are answered and no more can arrive. A message without replies is
+    /// a sign of life.
     async fn next(&mut self) -> Option<Result<ProposeStreamReply, Status>> {
         loop {
             let has_room = self.pending.len() < WINDOW;
@@ -125,13 +134,30 @@ where
                     continue;
                 }
                 Some(answer) = OptionFuture::from(first) => self.next_answers(answer),
-                () = sleep_until(self.next_sweep), if waits => self.sweep(),
+                () = sleep_until(self.next_sweep), if waits => {
+                    // The sweep stays due, so it follows at the next call.
+                    if self.takes_sign() {
+                        return Some(Ok(ProposeStreamReply::default()));
+                    }
+                    self.sweep()
+                }
                 else => return None,
             };
             if !replies.is_empty() {
                 return Some(Ok(ProposeStreamReply { replies }));
             }
         }
+    }
+
+    /// Returns whether a sign of life is to be sent now. A member that no longer leads sends none,
+    /// so that its callers repeat their commands at the next leader.
+    fn takes_sign(&mut self) -> bool {
+        let now = Instant::now();
+        if now < self.next_sign {
+            return false;
+        }
+        self.next_sign = now + SIGN_INTERVAL;
+        self.proposer.leads()
     }
 
     async fn propose(
@@ -145,12 +171,18 @@ where
             ));
         }
         let mut callers = Vec::with_capacity(request.commands.len());
-        let mut commands = Vec::with_capacity(request.commands.len());
+        let mut offers = Vec::with_capacity(request.commands.len());
         for TaggedCommand { tag, command, deadline_ms } in request.commands {
-            callers.push((tag, now + requested_timeout(deadline_ms)));
-            commands.push(command.ok_or_else(|| Status::invalid_argument("a command is missing"))?);
+            let command =
+                command.ok_or_else(|| Status::invalid_argument("a command is missing"))?;
+            let deadline = now + requested_timeout(deadline_ms);
+            callers.push((tag, deadline));
+            offers.push(Offer { command, term: None, deadline });
         }
-        let submitted = self.proposer.submit_all(commands).await;
+        if self.pending.is_empty() {
+            self.next_sign = now + SIGN_INTERVAL;
+        }
+        let submitted = self.proposer.submit_all(offers).await;
         let pending = callers.into_iter().zip(submitted);
         self.pending.extend(pending.map(|((tag, deadline), command)| PendingReply {
             tag,

@@ -32,7 +32,8 @@ pub enum ProposeError {
         limit: usize,
     },
     /// Too many commands, or too many bytes of them, are in flight, in the cluster or in the
-    /// session, or too many sessions are open. The command was not applied and will not be; try
+    /// session; or those in flight would take too long for the timeout; or there is no room for
+    /// another session or idempotency key. This call has not applied the command and will not; try
     /// again later.
     #[error("overloaded: too many commands under way; retry later")]
     Overloaded,

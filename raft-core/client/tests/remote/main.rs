@@ -5,6 +5,7 @@
 mod calls;
 mod distance;
 mod names;
+mod overload;
 mod packing;
 mod queries;
 mod real_member;

@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use raft_core_types::allowance::allowance;
 use raft_core_types::error::ProposeError;
 use telegraph_proto::raft;
 use tokio::time::{Instant, sleep};
 
-use crate::propose::{Propose, RETRY_PAUSE};
+use crate::propose::{Patience, Propose, RETRY_PAUSE, last_start};
 use crate::reply::Outcome;
 
-/// Timeout of the first attempt, longer than an election so that a leader that is merely busy does
-/// not receive the command twice. The timeout doubles with each further attempt.
+/// Silence of the leader that ends the first attempt, longer than an election. It doubles with each
+/// further attempt. A leader that is merely busy is not silent, so it receives no second copy.
 const FIRST_ATTEMPT: Duration = Duration::from_secs(2);
 
 /// Number of round trips added to [`FIRST_ATTEMPT`]: one to a follower, one to the leader, and as
@@ -38,16 +37,15 @@ pub(super) async fn settle<P: Propose>(
     overload: Overload,
 ) -> Outcome {
     let began = Instant::now();
-    // The reply to an attempt that starts later would probably miss the deadline.
-    let last_start = began + allowance(deadline.saturating_duration_since(began));
-    let mut timeout = FIRST_ATTEMPT + proposer.round_trip() * FIRST_ATTEMPT_ROUND_TRIPS;
+    let last_start = last_start(began, deadline);
+    let mut silence = FIRST_ATTEMPT + proposer.round_trip() * FIRST_ATTEMPT_ROUND_TRIPS;
     let mut pause = RETRY_PAUSE;
     // Failure of an attempt that may have succeeded; only a later reply settles it.
     let mut unknown = None;
     loop {
-        let until = deadline.min(Instant::now() + timeout);
-        timeout = timeout.saturating_mul(2).min(deadline.saturating_duration_since(began));
-        let error = match proposer.attempt(command.clone(), until).await {
+        let patience = Patience::until(deadline).unless_silent_for(silence);
+        silence = silence.saturating_mul(2).min(deadline.saturating_duration_since(began));
+        let error = match proposer.attempt_with(command.clone(), patience).await {
             Ok(applied) => return Ok(applied),
             Err(error) => error,
         };

@@ -19,6 +19,7 @@ use crate::consensus::apply::replies::Replies;
 use crate::consensus::apply::skipped::Skipped;
 use crate::consensus::apply::term_gaps::TermGaps;
 use crate::consensus::apply::volume::Volume;
+use crate::consensus::pace::Pace;
 use crate::consensus::types::{LogId, position};
 use crate::storage::replies::{ReplyPage, ReplyStore};
 use crate::storage::snapshot::file::SnapshotFile;
@@ -36,6 +37,7 @@ pub(crate) struct Progress {
     pub(crate) audit: Audit,
     /// Size of the applied commands.
     pub(crate) volume: Volume,
+    pace: Mutex<Pace>,
     /// Log time of the last applied command; 0 before the first.
     log_time_unix_ms: AtomicU64,
     /// Log time until which there is no room for a new idempotency key.
@@ -72,6 +74,7 @@ impl Progress {
             removed: watch::Sender::default(),
             audit: Audit::default(),
             volume: Volume::new(snapshot_after_bytes),
+            pace: Mutex::default(),
             log_time_unix_ms: AtomicU64::new(0),
             keys_full_until: AtomicU64::new(0),
             has_new_rules: AtomicBool::new(false),
@@ -91,6 +94,12 @@ impl Progress {
     pub(crate) fn skipped(&self) -> MutexGuard<'_, Skipped> {
         // No code panics between two related changes, so the value is consistent.
         self.skipped.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the recent pace of the state machine. Followers measure it too, so that a new leader
+    /// knows it from its first command on.
+    pub(crate) fn pace(&self) -> MutexGuard<'_, Pace> {
+        self.pace.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the position of the state, which is exact for a job of the machine, whereas
