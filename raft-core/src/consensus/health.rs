@@ -70,6 +70,11 @@ impl Engine {
         self.progress.keys_full_until.load(Ordering::Relaxed)
     }
 
+    /// Returns the log time until which three quarters of the room for keys are taken.
+    pub(crate) fn keys_scarce_until(&self) -> u64 {
+        self.progress.keys_scarce_until.load(Ordering::Relaxed)
+    }
+
     /// Returns whether entries are applied by the rules of 0.1.2.
     pub(crate) fn has_new_rules(&self) -> bool {
         self.progress.has_new_rules.load(Ordering::Relaxed)

@@ -30,6 +30,8 @@ pub struct StorageHealth {
     pub lacks_strict_mode: bool,
     /// New idempotency keys are refused for want of room.
     pub lacks_room_for_keys: bool,
+    /// At least three quarters of that room are taken by keys that cannot give way yet.
+    pub is_short_of_room_for_keys: bool,
     /// Number of the log's syncs since the start.
     pub syncs: u64,
     /// Time that they took together.
@@ -105,6 +107,9 @@ impl Node {
             lacks_room_for_keys: self
                 .log_time()
                 .is_some_and(|time| time.now_unix_ms < engine.keys_full_until()),
+            is_short_of_room_for_keys: self
+                .log_time()
+                .is_some_and(|time| time.now_unix_ms < engine.keys_scarce_until()),
             syncs,
             sync_time: Duration::from_secs_f64(seconds),
         }

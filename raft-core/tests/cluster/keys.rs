@@ -164,6 +164,22 @@ async fn a_key_does_not_age_while_its_command_waits_for_a_quorum_but_does_afterw
     once(&node, 2).await.unwrap();
 }
 
+#[tokio::test(start_paused = true)]
+async fn room_for_keys_is_short_while_three_quarters_of_it_cannot_give_way() {
+    let cluster = Cluster::simulated(|_| {}).await;
+    let node = cluster.node(cluster.leader().await);
+    node.set_key_limits(8, 15 * SECOND, TIMEOUT).await.unwrap();
+    for key in 0..6 {
+        assert!(!node.storage_health().is_short_of_room_for_keys);
+        once(&node, key).await.unwrap();
+    }
+    let health = node.storage_health();
+    assert!(health.is_short_of_room_for_keys && !health.lacks_room_for_keys);
+
+    sleep(16 * SECOND).await;
+    assert!(!node.storage_health().is_short_of_room_for_keys);
+}
+
 #[tokio::test]
 async fn a_cluster_that_stops_right_after_it_is_formed_has_the_new_rules() {
     let cluster = Cluster::prepare(1, |config| config.connect_timeout = TIMEOUT);

@@ -126,12 +126,15 @@ pub(crate) struct ClusterFlags {
     pub(crate) stop_wait: Duration,
     #[command(flatten)]
     credentials: Credentials,
-    /// Have room for this many idempotency keys. This sets the limit of the whole cluster, which
-    /// stays when the flag is removed, and is set or lowered only when all voters have the flag.
+    /// Have room for this many idempotency keys. Divided by --idempotency-ttl, it is the rate of
+    /// new keys, which is 436 a second without both flags. This sets the limit of the whole
+    /// cluster, which stays when the flag is removed, and is set or lowered only when all voters
+    /// have the flag.
     #[arg(long, value_name = "NUMBER", help_heading = "Limits")]
     #[arg(value_parser = value_parser!(u32).range(1..=1 << 25))]
     pub(crate) idempotency_keys: Option<u32>,
-    /// Shortest time for which each of those keys is kept [default: 1h].
+    /// Shortest time for which each of the --idempotency-keys is kept. A longer one lowers the rate
+    /// of new keys [default: 1h].
     #[arg(long, value_name = "TIME", value_parser = duration, help_heading = "Limits")]
     pub(crate) idempotency_ttl: Option<Duration>,
     /// Directory for scheduled backups. Each node needs its own.

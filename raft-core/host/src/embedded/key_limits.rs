@@ -1,4 +1,5 @@
-//! Applies a node's flags to the cluster's limits of idempotency keys.
+//! Applies a node's flags to the cluster's limits of idempotency keys, and says in the log what
+//! they allow and when they are about to be reached.
 //!
 //! One node can raise the limits. To lower them, all voters must have its flags, so that a node
 //! with outdated ones shortens the life of no key.
@@ -9,7 +10,7 @@ use std::time::Duration;
 use raft_core::ReadLevel;
 use raft_core_ops::admin::status::describe_all;
 use telegraph_proto::admin::KeyFlags;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::embedded::replica::Replica;
 
@@ -22,11 +23,84 @@ const FIRST_PAUSE: Duration = Duration::from_millis(250);
 /// What keys have at best with the default limits.
 const DEFAULTS: KeyFlags = KeyFlags { keys: 131_072, ttl_seconds: 24 * 3600 };
 
+/// What keys have at least with the default limits, which decides their rate.
+const LEAST: KeyFlags = KeyFlags { ttl_seconds: 300, ..DEFAULTS };
+
+/// Time between two looks at the room for keys. A burst can fill the default table in ten seconds.
+const ROOM_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Time after which a warning about that room is repeated.
+const WARNING_PAUSE: Duration = Duration::from_mins(1);
+
+const REMEDY: &str = "the cluster sustains --idempotency-keys divided by --idempotency-ttl new \
+                      keys a second, so set both flags on all nodes";
+
 /// Runs until the node stops.
 pub(crate) async fn apply_flags(replica: Arc<Replica>) {
-    let Some(wanted) = replica.key_flags else { return };
+    tokio::join!(keep_in_force(&replica), watch_room(&replica));
+}
+
+/// Returns the number of new keys a second that some limits sustain.
+fn rate(limits: KeyFlags) -> u64 {
+    u64::from(limits.keys) / limits.ttl_seconds.max(1)
+}
+
+fn log_rate(wanted: KeyFlags) {
+    let KeyFlags { keys, ttl_seconds } = wanted;
+    let allowed = format!("the flags allow {} new idempotency keys a second", rate(wanted));
+    if rate(wanted) < rate(LEAST) {
+        tracing::warn!(
+            target: "raft_core_host::key_limits",
+            keys,
+            ttl_seconds,
+            "{allowed}, fewer than the {} without them; {REMEDY}",
+            rate(LEAST)
+        );
+    } else {
+        tracing::info!(
+            target: "raft_core_host::key_limits",
+            keys,
+            ttl_seconds,
+            "{allowed}, which is --idempotency-keys divided by --idempotency-ttl"
+        );
+    }
+}
+
+/// Warns while the table of keys is nearly full, and again when it refuses keys.
+async fn watch_room(replica: &Replica) {
+    let mut next_about_shortage = Instant::now();
+    let mut next_about_refusals = Instant::now();
     loop {
-        insist(&replica, wanted).await;
+        sleep(ROOM_INTERVAL).await;
+        let health = replica.node.storage_health();
+        let (what, next) = if health.lacks_room_for_keys {
+            ("is full, so new keys are refused until older ones expire", &mut next_about_refusals)
+        } else if health.is_short_of_room_for_keys {
+            ("is three quarters full, and may soon refuse new keys", &mut next_about_shortage)
+        } else {
+            continue;
+        };
+        if Instant::now() < *next {
+            continue;
+        }
+
+        *next = Instant::now() + WARNING_PAUSE;
+        let in_force = replica.key_limits().unwrap_or(LEAST);
+        tracing::warn!(
+            target: "raft_core_host::key_limits",
+            keys = in_force.keys,
+            ttl_seconds = in_force.ttl_seconds,
+            keys_per_second = rate(in_force),
+            "the table of idempotency keys {what}; {REMEDY}"
+        );
+    }
+}
+
+async fn keep_in_force(replica: &Replica) {
+    let Some(wanted) = replica.key_flags else { return };
+    log_rate(wanted);
+    loop {
+        insist(replica, wanted).await;
         // Two nodes may raise the limits at once, and the lower ones may arrive last.
         sleep(TIMEOUT).await;
         while !replica.key_limits().is_some_and(|in_force| lowers(in_force, wanted)) {

@@ -202,9 +202,10 @@ impl From<CommandError> for Problem {
             CommandError::Propose(TooLarge { .. }) => Kind::TooLarge.because(error),
             CommandError::Propose(TooDeep { .. }) => Kind::BadRequest.because(error),
             CommandError::Propose(Overloaded) => Kind::Unavailable.because(
-                "the cluster has too many pending commands, or no room for a new \
-                 Idempotency-Key; retry later. If keys run out, the operator can raise \
-                 --idempotency-keys",
+                "the cluster has more commands than it can apply in time, or no room for a new \
+                 Idempotency-Key; retry later. If keys run out, the operator can set both \
+                 --idempotency-keys and --idempotency-ttl: the first divided by the second is the \
+                 rate of new keys",
             ),
             CommandError::Propose(_) => Kind::Unavailable.because(error),
             _ => Kind::Unprocessable.because(error),

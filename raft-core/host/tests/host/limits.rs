@@ -4,8 +4,9 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 
 use serde_json::json;
+use telegraph_test_support::until_some;
 
-use crate::support::{Feed, Site, ok, refused, send};
+use crate::support::{Feed, Node, Site, ok, refused, send};
 
 fn connect(site: &Site, request: &str) -> TcpStream {
     let mut stream = TcpStream::connect((site.ip, 18000)).unwrap();
@@ -70,6 +71,41 @@ async fn a_full_table_of_keys_refuses_new_ones_without_waiting_for_the_timeout()
     let node = site.dev("--idempotency-keys 1 --request-timeout 30m").await;
     node.until_metric("raft_idempotency_keys_limit 1\n").await;
     let first = node.add("a").await;
-    refused(node.keyed("b", json!({"Add": "b"})), 503, "--idempotency-keys").await;
+    let both = "--idempotency-keys and --idempotency-ttl";
+    refused(node.keyed("b", json!({"Add": "b"})), 503, both).await;
     assert_eq!(node.add("a").await, first);
+}
+
+/// Waits for a line of the log with these words, and checks its level and that it names both flags.
+async fn logs(node: &Node, level: &str, words: &str) {
+    let find = async || node.log().lines().find(|line| line.contains(words)).map(str::to_owned);
+    let line = until_some(words, find).await;
+    for part in [level, "--idempotency-keys", "--idempotency-ttl"] {
+        assert!(line.contains(part), "{line}");
+    }
+}
+
+#[tokio::test]
+async fn a_node_logs_the_rate_of_keys_that_its_flags_allow_and_warns_if_they_lower_it() {
+    for (ttl, level, rate) in [("", "WARN", 277), ("--idempotency-ttl 5m", "INFO", 3333)] {
+        let site = Site::new("memory");
+        let node = site.dev(&format!("--idempotency-keys 1000000 {ttl}")).await;
+        logs(&node, level, &format!("allow {rate} new idempotency keys a second")).await;
+    }
+}
+
+#[tokio::test]
+async fn a_node_warns_before_its_table_of_keys_is_full_and_again_when_it_is() {
+    let site = Site::new("memory");
+    let node = site.dev("--idempotency-keys 4").await;
+    node.until_metric("raft_idempotency_keys_limit 4\n").await;
+    for note in ["a", "b", "c"] {
+        node.add(note).await;
+    }
+    logs(&node, "WARN", "is three quarters full").await;
+
+    // Both copies get the reply, although the first takes the last place.
+    let (last, copy) = tokio::join!(node.add("d"), node.add("d"));
+    assert_eq!(last, copy);
+    logs(&node, "WARN", "is full, so new keys are refused").await;
 }

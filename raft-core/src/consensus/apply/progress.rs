@@ -42,6 +42,8 @@ pub(crate) struct Progress {
     log_time_unix_ms: AtomicU64,
     /// Log time until which there is no room for a new idempotency key.
     pub(crate) keys_full_until: AtomicU64,
+    /// Log time until which three quarters of that room are taken.
+    pub(crate) keys_scarce_until: AtomicU64,
     /// Whether entries are applied by the rules of 0.1.2.
     pub(crate) has_new_rules: AtomicBool,
     /// Whether the application has read or watched the state (`replication/commit_delay.rs`).
@@ -77,6 +79,7 @@ impl Progress {
             pace: Mutex::default(),
             log_time_unix_ms: AtomicU64::new(0),
             keys_full_until: AtomicU64::new(0),
+            keys_scarce_until: AtomicU64::new(0),
             has_new_rules: AtomicBool::new(false),
             has_readers: AtomicBool::new(false),
             term_gaps: watch::Sender::default(),
@@ -174,6 +177,7 @@ impl Progress {
         let engine_records = &engine_state.records;
         engine_state.sessions.report(engine_records.time_unix_ms, &observer.metrics);
         self.keys_full_until.store(engine_state.sessions.keys_full_until(), Ordering::Relaxed);
+        self.keys_scarce_until.store(engine_state.sessions.keys_scarce_until(), Ordering::Relaxed);
         self.has_new_rules.store(engine_state.sessions.has_new_rules(), Ordering::Relaxed);
         if *self.term_gaps.borrow() != engine_records.term_gaps {
             self.term_gaps.send_replace(engine_records.term_gaps.clone());

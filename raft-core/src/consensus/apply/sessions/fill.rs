@@ -9,11 +9,23 @@ pub(crate) const RESERVED_SESSIONS: u64 = 4096;
 impl Sessions {
     /// Returns the log time until which there is no room for a new key. Call it after `report`.
     pub(crate) fn keys_full_until(&self) -> u64 {
-        if let Some(keys) = &self.keys {
-            return keys.full_until();
+        match &self.keys {
+            Some(keys) => keys.full_until(),
+            None => self.room_is_at_most_until(RESERVED_SESSIONS),
         }
+    }
+
+    /// The same for the time until which three quarters of the room are taken.
+    pub(crate) fn keys_scarce_until(&self) -> u64 {
+        match &self.keys {
+            Some(keys) => keys.scarce_until(),
+            None => self.room_is_at_most_until(self.limits.sessions as u64 / 4),
+        }
+    }
+
+    fn room_is_at_most_until(&self, places: u64) -> u64 {
         let room = self.limits.sessions.saturating_sub(self.open.len() - self.idle);
-        if room as u64 > RESERVED_SESSIONS {
+        if room as u64 > places {
             return 0;
         }
         let oldest_busy = self.by_use.range((self.idle_before_unix_ms, [0; 16])..).next();

@@ -148,10 +148,21 @@ impl Keys {
 
     /// Returns the log time until which there is no room for a new key, or 0.
     pub(crate) fn full_until(&self) -> u64 {
-        let oldest = self.queue.front().filter(|_| self.count() >= self.limits.keys.into());
+        self.kept_until(self.queue.front().filter(|_| self.count() >= self.limits.keys.into()))
+    }
+
+    /// Returns the log time until which three quarters of the room are taken, or 0. Keys that would
+    /// give way to new ones do not count.
+    pub(crate) fn scarce_until(&self) -> u64 {
+        let most = self.limits.keys - self.limits.keys / 4;
+        let place = self.queue.len().checked_sub(most as usize);
+        self.kept_until(place.and_then(|place| self.queue.get(place)))
+    }
+
+    fn kept_until(&self, key: Option<&Key>) -> u64 {
         let keep_ms = u64::from(self.limits.keep_seconds) * 1000;
         let ahead_ms = keep_ms.saturating_add(self.outages_ms.unwrap_or(0));
-        oldest.map_or(0, |key| key.time_unix_ms.saturating_add(ahead_ms))
+        key.map_or(0, |key| key.time_unix_ms.saturating_add(ahead_ms))
     }
 
     /// Returns the position and the reply of the command that was applied under a key.
