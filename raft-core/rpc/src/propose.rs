@@ -67,8 +67,8 @@ pub trait Propose: Clone + Send + Sync + 'static {
         deadline: Instant,
     ) -> impl Future<Output = Outcome> + Send;
 
-    /// The same, but it also ends if the leader has been silent for too long. By default, no sign of
-    /// life is ever seen.
+    /// The same, but it also ends if the leader has been silent for too long. By default, no sign
+    /// of life is ever seen.
     fn attempt_with(
         &self,
         command: raft::Command,

@@ -44,6 +44,8 @@ struct State {
     /// Number of commands that `answered` does not hold back. It grows with each round that is no
     /// slower than usual, so that distance never throttles callers with short deadlines for long.
     granted: usize,
+    /// Time since which the cluster has worked on the entered commands without answering one.
+    working_since: Option<Instant>,
 }
 
 /// What the applier knows about its work.
@@ -70,8 +72,7 @@ enum Stage {
     Waiting,
     /// It has entered the log, which then had this load.
     Entered(Instant, Load),
-    /// It has been answered after this time.
-    Answered(Duration, Load),
+    Answered(Instant, Load),
 }
 
 impl InFlight {
@@ -105,7 +106,10 @@ impl State {
         Load { commands: self.entered.commands + self.inherited, bytes: self.entered.bytes }
     }
 
-    fn note_answer(&mut self, time: Duration, load: Load, usual: Duration) {
+    fn note_answer(&mut self, entered_at: Instant, load: Load, usual: Duration) {
+        let now = Instant::now();
+        let time = now - entered_at;
+        self.working_since = Some(now);
         // Entries are applied in order, so all earlier ones are done.
         self.inherited = 0;
 
@@ -134,11 +138,15 @@ impl Permit {
             return true;
         }
         let now = Instant::now();
-        let time = deadline.saturating_duration_since(now) / 2;
+        let half = deadline.saturating_duration_since(now) / 2;
         let pace = applying.pace();
         let was_waiting = matches!(self.stage, Stage::Waiting);
 
         let mut state = self.of.lock();
+        // A part of the running batch is done already. Counting it lets the next one be replicated
+        // meanwhile, so the state machine never idles. The bound is for a long pause.
+        let done = state.working_since.map_or(Duration::ZERO, |since| now - since);
+        let time = half + done.min(half / 2);
         let is_next = was_waiting || state.waiting == 0;
         let is_empty = state.entered.commands == 0;
         let backlog = state.backlog();
@@ -153,6 +161,7 @@ impl Permit {
 
         if is_empty {
             state.inherited = applying.unapplied();
+            state.working_since = Some(now);
         }
         state.waiting -= usize::from(was_waiting);
         state.entered.commands += 1;
@@ -164,7 +173,7 @@ impl Permit {
     /// Ends the flight of a command that consensus has answered.
     pub(crate) fn answered(mut self) {
         if let Stage::Entered(since, load) = self.stage {
-            self.stage = Stage::Answered(since.elapsed(), load);
+            self.stage = Stage::Answered(since, load);
         }
     }
 }
@@ -178,7 +187,7 @@ impl Drop for Permit {
             Stage::Admitted => return,
             Stage::Waiting => return state.waiting -= 1,
             Stage::Entered(..) => {}
-            Stage::Answered(time, load) => state.note_answer(time, load, self.of.usual),
+            Stage::Answered(since, load) => state.note_answer(since, load, self.of.usual),
         }
         state.entered.commands -= 1;
         state.entered.bytes -= self.bytes;
@@ -271,12 +280,24 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_line_enters_in_growing_rounds_even_if_one_takes_half_of_its_deadline() {
+    #[tokio::test(start_paused = true)]
+    async fn further_commands_enter_while_a_batch_runs_but_not_without_end() {
+        let in_flight = roomy();
+        let mut entered = fill(&in_flight, 4 * SECOND, 0);
+        for (time, further) in [(SECOND / 2, 5), (60 * SECOND, 5), (60 * SECOND, 0)] {
+            advance(time).await;
+            let next = fill(&in_flight, 4 * SECOND, 0);
+            assert_eq!(next.len(), further);
+            entered.extend(next);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_line_enters_in_growing_rounds_even_if_one_takes_half_of_its_deadline() {
         let in_flight = roomy();
         let mut state = in_flight.lock();
         state.waiting = 1;
-        state.note_answer(SECOND, Load { commands: 4, bytes: 0 }, SECOND);
+        state.note_answer(Instant::now() - SECOND, Load { commands: 4, bytes: 0 }, SECOND);
         state.waiting = 0;
         drop(state);
         assert_eq!(fill(&in_flight, 2 * SECOND, 0).len(), 6);

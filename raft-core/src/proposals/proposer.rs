@@ -274,7 +274,7 @@ impl Proposer {
             if let Ok(answer) = timeout_at(until, self.answer(&mut pending)).await {
                 return answer;
             }
-            // While this node leads, the command is not lost, and a copy would only add to the load.
+            // While this node leads, the command is not lost, and a copy would only add load.
             if until == patience.deadline || !self.leads() {
                 return late();
             }

@@ -41,19 +41,19 @@ async fn a_new_leader_knows_how_slow_the_store_is_and_refuses_the_excess_of_its_
 #[expect(clippy::print_stdout, reason = "the figures are its purpose")]
 async fn acknowledged_against_offered_writes() {
     const SETTLING: u32 = 6;
-    const COUNTED: u32 = 10;
-    let cost = Cost { sleeps: Duration::from_millis(5), bytes: 0 };
+    const COUNTED: u32 = 20;
+    let cost = Cost { sleeps: Duration::from_millis(20), bytes: 0 };
 
     println!("\ncaller capacity/s offered/s acknowledged/s overloaded/s unknown/s failed/s");
-    // The store manages at most 200 a second.
-    let rates = |is_remote| [100, 200, 400, 1000].map(|rate| (is_remote, rate));
+    // The store manages at most 50 a second. A faster one would measure the processor.
+    let rates = |is_remote| [25, 50, 100, 250].map(|rate| (is_remote, rate));
     for (is_remote, rate) in [false, true].into_iter().flat_map(rates) {
         let cluster = three().await;
         let leader = cluster.leader().await;
         let patient = Caller::new(&cluster.node(leader), Kind::Plain, TIMEOUT).await;
         let began = Instant::now();
-        Tally::of(patient.burst(400, cost)).await;
-        let capacity = 400.0 / began.elapsed().as_secs_f64();
+        Tally::of(patient.burst(150, cost)).await;
+        let capacity = 150.0 / began.elapsed().as_secs_f64();
 
         let (name, caller) = if is_remote {
             ("client-key", Caller::new(&client(&cluster).await, Kind::Key, USUAL).await)
