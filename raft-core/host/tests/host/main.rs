@@ -19,6 +19,7 @@ mod low_disk;
 #[path = "../../../tests/shared/mounted.rs"]
 mod mounted;
 mod new_machines;
+mod overload;
 mod program;
 mod quotas;
 mod recovery;

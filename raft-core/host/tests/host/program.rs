@@ -103,6 +103,7 @@ impl StateMachine for InMemory {
         while note == "held" && std::path::Path::new("hold").exists() {
             std::thread::sleep(Duration::from_millis(10));
         }
+        crate::overload::take_time();
         self.0.push(note);
         Reply::Count(self.0.len() as u64)
     }
@@ -161,6 +162,7 @@ where
             None => builder.keep_old_rules(flags.old_rules).never_votes(flags.stays_learner),
         })
         .routes(move |node, _| {
+            crate::overload::follow_role(node.node());
             Router::new().route("/add", add(node)).route("/who", get(who)).route("/hang", hang())
         })
         .public_routes(move |_, flags| {

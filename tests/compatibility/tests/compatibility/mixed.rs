@@ -4,6 +4,7 @@
 
 mod host;
 mod keys;
+mod overload;
 mod reach;
 mod tables;
 mod typed;

@@ -189,12 +189,17 @@ impl Members {
         })
     }
 
+    /// Returns the answer of the typed machine to an instruction, even if that is a failure.
+    pub(crate) fn instruct_once(&mut self, id: usize, instruction: &str) -> String {
+        answer_to(&mut self.processes[id - 1], instruction).unwrap()
+    }
+
     fn list(&self) -> Vec<String> {
         self.kind.ids().zip(&self.raft).map(|(id, address)| format!("{id}={address}")).collect()
     }
 }
 
-fn instruct(process: &mut Process, instruction: &str) -> Option<Value> {
+fn answer_to(process: &mut Process, instruction: &str) -> Option<String> {
     let output_after = |process: &mut Process, before: &str| {
         eventually(instruction, || {
             process.assert_running();
@@ -206,11 +211,15 @@ fn instruct(process: &mut Process, instruction: &str) -> Option<Value> {
     let before = output_after(process, "");
     writeln!(process.child.as_mut()?.stdin.as_mut()?, "{instruction}").unwrap();
     let output = output_after(process, &before);
-    let answer = output[before.len()..].trim_end();
+    Some(output[before.len()..].trim_end().to_owned())
+}
+
+fn instruct(process: &mut Process, instruction: &str) -> Option<Value> {
+    let answer = answer_to(process, instruction)?;
     let is_held = answer.starts_with("held");
     let has_failed =
         is_held || ["unread", "unsure", "refused"].iter().any(|it| answer.starts_with(it));
-    assert!(!has_failed || is_held || is_election(answer), "{instruction}: {answer}");
+    assert!(!has_failed || is_held || is_election(&answer), "{instruction}: {answer}");
     (!has_failed).then(|| json!(answer))
 }
 
