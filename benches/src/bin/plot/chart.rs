@@ -17,6 +17,8 @@ pub(crate) struct Chart {
     pub(crate) title: String,
     /// Lines below the title.
     pub(crate) notes: Vec<String>,
+    /// Quantity on the horizontal axes.
+    pub(crate) load: &'static str,
     /// Quantity on the vertical axes, with its unit.
     pub(crate) quantity: &'static str,
     pub(crate) panels: Vec<Panel>,
@@ -110,7 +112,8 @@ impl Chart {
             }
             panels.push(Panel { title, curves });
         }
-        Ok(Chart { title, notes: notes(&figures.circumstances), quantity, panels })
+        let notes = notes(&figures.circumstances);
+        Ok(Chart { title, notes, load: "concurrent calls", quantity, panels })
     }
 
     /// Returns one curve for each entry of the legend. The entries are the same in all panels.

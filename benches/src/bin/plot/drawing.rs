@@ -64,7 +64,7 @@ pub(crate) fn svg(chart: &Chart) -> anyhow::Result<String> {
         let axes = Axes::around(chart);
         let columns = below.split_evenly((1, chart.panels.len()));
         for (column, panel) in columns.iter().zip(&chart.panels) {
-            draw_panel(&canvas, column, panel, &axes, chart.quantity)?;
+            draw_panel(&canvas, column, panel, &axes, chart)?;
         }
         canvas.present()?;
     }
@@ -96,7 +96,7 @@ fn draw_panel(
     column: &Canvas<'_>,
     panel: &Panel,
     axes: &Axes,
-    quantity: &str,
+    chart: &Chart,
 ) -> anyhow::Result<()> {
     let x = (axes.left..axes.right).log_scale().with_key_points(axes.clients.clone());
     let y = (axes.low..axes.high).log_scale().with_key_points(axes.steps.clone());
@@ -113,8 +113,8 @@ fn draw_panel(
         .axis_style(INK.stroke_width(THIN))
         .label_style(text(NOTE))
         .axis_desc_style(text(LABEL))
-        .x_desc("concurrent calls")
-        .y_desc(quantity)
+        .x_desc(chart.load)
+        .y_desc(chart.quantity)
         .x_label_formatter(&|value| number(*value))
         .y_label_formatter(&|value| number(*value))
         .draw()?;

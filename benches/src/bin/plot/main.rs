@@ -8,12 +8,15 @@
 //! 3. `drawing.rs` draws the charts. The same figures always produce the same bytes.
 //! 4. On request, `page.rs` writes the tables of the performance page, and `readme.rs` those of
 //!    the READMEs. Both choose among the lines (`line.rs`) of the run (`run.rs`).
+//!
+//! With `--overload`, `overload.rs` takes the place of the first two steps.
 
 mod chart;
 mod drawing;
 mod figures;
 mod labels;
 mod line;
+mod overload;
 mod page;
 mod readme;
 mod run;
@@ -44,10 +47,17 @@ struct Options {
     /// READMEs in which to replace the tables under `## Performance` or `## Rendimiento`.
     #[arg(long, value_name = "FILE")]
     readme: Vec<PathBuf>,
+    /// Read a file such as `benches/results/overload.txt` instead, and draw `overload.svg`.
+    #[arg(long, conflicts_with_all = ["page", "readme"])]
+    overload: bool,
 }
 
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
+    if options.overload {
+        return draw_overload(&options.figures, &options.directory);
+    }
+
     let mut documents = Vec::new();
     for path in options.page.iter().chain(&options.readme) {
         let text = updated(path, &options).with_context(|| path.display().to_string())?;
@@ -69,6 +79,15 @@ fn updated(path: &Path, options: &Options) -> anyhow::Result<String> {
         true => page::updated(&before, &run, options.command.as_deref()),
         false => readme::updated(&before, &run),
     }
+}
+
+fn draw_overload(figures: &Path, directory: &Path) -> anyhow::Result<()> {
+    let file = || figures.display().to_string();
+    let text = fs::read_to_string(figures).with_context(file)?;
+    let svg = drawing::svg(&overload::chart(&text).with_context(file)?)?;
+    fs::create_dir_all(directory).with_context(|| directory.display().to_string())?;
+    let path = directory.join("overload.svg");
+    fs::write(&path, svg).with_context(|| path.display().to_string())
 }
 
 /// Draws both charts before it writes the first one.
