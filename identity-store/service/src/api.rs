@@ -34,7 +34,6 @@ use identity_store::{Account, Command, IdentityReader, Reply, TrustCommand};
 use ipnet::IpNet;
 use raft_core::{Node, ReadLevel};
 use raft_core_net::{Caller, Limits};
-use raft_core_ops::backup::plan::BackupPlan;
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::KeyNews;
 use tokio::sync::watch;
@@ -73,7 +72,6 @@ pub(crate) struct Api {
     pub(crate) key_news: Mutex<(u64, Option<KeyNews>)>,
     /// Addresses that clients are told in place of the voters' own.
     pub(crate) client_addresses: Vec<String>,
-    pub(crate) backups: BackupPlan,
     pub(crate) registration: RegistrationPolicy,
     pub(crate) relays: watch::Sender<Option<Relays>>,
     pub(crate) presence: PresenceHandle,

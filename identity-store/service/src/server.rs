@@ -1,44 +1,43 @@
 //! One identity manager, with the order in which its parts start and stop.
 
 mod administration;
-mod backups;
-mod departure;
 pub(crate) mod error;
 mod followers;
-mod formation;
-mod key_log;
+mod hooks;
 mod relays;
 mod start;
-pub(crate) mod tasks;
 mod trust;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use identity_store::IdentityReader;
 use raft_core::Node;
-use raft_core::error::{BootstrapError, StopReason};
+use raft_core::error::StopReason;
 use raft_core::membership::Role;
 use raft_core_discovery::Responder;
 use raft_core_net::descriptors;
+use raft_core_ops::admin::socket;
 use raft_core_ops::certs::tls;
 use raft_core_ops::http::client_threads::ClientThreads;
 use raft_core_ops::http::connection::Purpose;
 use raft_core_ops::http::listener::Listener;
+use raft_core_ops::life::{End, Life};
+use telegraph_proto::admin::checkpoint_service_server::CheckpointServiceServer;
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, watch};
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
+use tonic::service::Routes;
 use tonic_health::server::HealthReporter;
 
-use crate::admin::service::AdminHandle;
-use crate::admin::socket;
+use crate::admin::accounts::Admin;
+use crate::admin::observations::describe;
+use crate::admin::trust::Checkpoints;
 use crate::api::Api;
 use crate::api::group_commit::GroupCommit;
 use crate::api::key_log::PAGE_LIMIT;
 use crate::config::exposure::Exposure;
+use crate::config::program::PROGRAM;
 use crate::config::{ConfigError, ManagerConfig};
 use crate::edge::state::Edge;
 use crate::edge::{self, grpc, openapi, operations};
@@ -46,24 +45,12 @@ use crate::limits::limiter::Limiter;
 use crate::presence::handle::PresenceHandle;
 use crate::presence::worker::PresenceWorker;
 use crate::server::error::ManagerError;
-use crate::server::followers::{renew_certificate, report_health, set_health};
-use crate::server::formation::form_cluster;
-use crate::server::start::{bind_discovery, bind_https, prepare};
-use crate::server::tasks::Tasks;
-use crate::storage::data_dir;
+use crate::server::followers::{report_health, set_health};
+use crate::server::hooks::HOOKS;
+use crate::server::start::{announce, bind_discovery, bind_https, prepare};
 use crate::telemetry::metrics::Metrics;
 
 const LOG: &str = "telegraph_manager::server";
-
-/// Maximum time for requests in progress at a shutdown: a consensus deadline and a password check.
-/// It does not grow with distance, because a supervisor waits no longer; clients ask elsewhere.
-const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Maximum time for the node to stop. Only a disk that hangs takes this long.
-const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// Maximum time for the last task of a stopped manager to release the view.
-const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A running identity manager.
 ///
@@ -74,16 +61,13 @@ const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Manager {
     edge: Edge,
     https: Listener,
-    admin: AdminHandle,
+    /// The services for the owner.
+    admin: Routes,
     rest_addr: SocketAddr,
     operations_addr: Option<SocketAddr>,
     discovery: Arc<Mutex<Option<Responder>>>,
-    discovery_addr: Option<SocketAddr>,
     health: HealthReporter,
-    stop: CancellationToken,
-    tasks: Tasks,
     _client_threads: ClientThreads,
-    refusal: watch::Receiver<Option<Arc<BootstrapError>>>,
 }
 
 impl Manager {
@@ -112,7 +96,7 @@ impl Manager {
 
     async fn start(config: ManagerConfig, exposure: Exposure) -> Result<Self, ManagerError> {
         config.validate()?;
-        let backups = backups::plan(&config, &exposure)?;
+        let backups = start::backups(&config, &exposure)?;
         let unusable = |why| ConfigError { field: "client-addresses", why };
         let client_addresses = exposure.checked_addresses().map_err(unusable)?;
         let missing = ConfigError { field: "tls", why: "is missing".into() };
@@ -126,15 +110,14 @@ impl Manager {
             let _runtime = client_threads.handle.enter();
             bind_https("HTTPS", config.rest_listen)?
         };
-        let listeners =
-            Listeners { clients, rest_addr, client_threads, operations: operations.transpose()? };
-        let prepared = prepare(&config).await?;
+        let operations = operations.transpose()?;
+        let admin = raft_core_ops::life::service::Admin::new(PROGRAM);
+        let prepared = prepare(&config, &admin).await?;
         let metrics = Arc::new(Metrics::default());
         let presence = PresenceHandle::new(config.lease, Arc::clone(&metrics));
         let (services, health) = grpc::services(presence.clone());
-        let admin = AdminHandle::default();
-        let services =
-            services.add_service(admin.for_managers()).add_service(admin.for_checkpoints());
+        let checkpoints = CheckpointServiceServer::new(Checkpoints(Arc::clone(&admin)));
+        let services = services.add_service(admin.for_nodes()).add_service(checkpoints);
         set_health(&health, false).await;
         let node = start::node(&config, &exposure, &backups).services(services);
         let node = node.start_on_disk(prepared.store).await?;
@@ -153,7 +136,6 @@ impl Manager {
             witnesses: Default::default(),
             key_news: Default::default(),
             client_addresses,
-            backups,
             registration: config.registration,
             relays: watch::Sender::new(None),
             presence,
@@ -161,8 +143,10 @@ impl Manager {
             deadline: config.consensus_deadline,
             session_lifetime: config.session_lifetime,
         };
+        let life = Life::new(node.clone(), PROGRAM, &HOOKS, &config.node, backups, api.deadline);
+        let listeners = Listeners { clients, rest_addr, client_threads, operations, tls };
         let manager =
-            Self::serve(&config, api, listeners, tls, health, admin, exposure.needs_discovery)
+            Self::serve(&config, api, life, listeners, health, admin, exposure.needs_discovery)
                 .await;
         if manager.is_err() {
             node.halt().await;
@@ -173,17 +157,15 @@ impl Manager {
     async fn serve(
         config: &ManagerConfig,
         api: Api,
-        Listeners { clients, rest_addr, client_threads, operations }: Listeners,
-        tls: rustls::ServerConfig,
+        life: Arc<Life>,
+        Listeners { clients, rest_addr, client_threads, operations, tls }: Listeners,
         health: HealthReporter,
-        admin: AdminHandle,
+        admin: Admin,
         needs_discovery: bool,
     ) -> Result<Self, ManagerError> {
         let discovery = bind_discovery(config, rest_addr, &api.node, needs_discovery).await?;
         let discovery_addr = discovery.as_ref().map(Responder::local_addr);
         let discovery = Arc::new(Mutex::new(discovery));
-        let (stop, tasks, tracker) =
-            (CancellationToken::new(), Tasks::default(), TaskTracker::new());
         let worker = PresenceWorker::new(
             api.presence.clone(),
             api.node.clone(),
@@ -191,9 +173,11 @@ impl Manager {
             config.presence_interval,
             config.consensus_deadline,
         );
-        let edge = Edge::new(api, config, tracker, discovery_addr, &openapi::document());
-        administration::start(config, &edge, admin.clone(), &tasks, &stop);
-        key_log::start(&edge, &tasks, &stop);
+        let edge = Edge::new(api, Arc::clone(&life), config, discovery_addr, &openapi::document());
+        let tasks = &life.tasks;
+        let admin = administration::start(config, &edge, &admin);
+        tasks.supervise("key-log", true, administration::keep_key_log(edge.clone()));
+
         let https = Listener::new(
             edge.limits.clone(),
             edge.tracker.clone(),
@@ -201,25 +185,22 @@ impl Manager {
             Some(tls),
         );
         let runtime = client_threads.handle.enter();
-        tasks.spawn("the REST listener", https.clone().run(clients, Purpose::Clients));
+        tasks.spawn_vital("http-listener", https.clone().run(clients, Purpose::Clients));
         drop(runtime);
         let operations_addr = operations.map(|(listener, address)| {
-            tasks.spawn("the operator listener", https.clone().run(listener, Purpose::Operations));
+            tasks.spawn_vital(
+                "operations-listener",
+                https.clone().run(listener, Purpose::Operations),
+            );
             address
         });
-        tasks.spawn_fallible("presence", worker.run(stop.clone()));
-        let reporting = report_health(edge.clone(), health.clone(), stop.clone());
-        tasks.spawn_finite("the readiness reporter", reporting);
-        let renewing = renew_certificate(edge.api.node.clone(), https.clone(), stop.clone());
-        tasks.spawn_finite("the certificate reloader", renewing);
-        let plan = edge.api.backups.clone();
-        let making = backups::run(plan, edge.api.node.clone());
-        let making = stop.clone().run_until_cancelled_owned(making);
-        tasks.spawn_finite("backups", async { making.await.unwrap_or_default() });
-        let (sender, refusal) = watch::channel(None);
-        let forming = form_cluster(edge.clone(), Arc::clone(&discovery), rest_addr, sender);
-        let forming = stop.clone().run_until_cancelled_owned(forming);
-        tasks.spawn_finite("cluster formation", async { forming.await.unwrap_or_default() });
+
+        tasks.supervise("presence", true, worker.run(tasks.stop.clone()));
+        tasks.spawn("grpc-health", report_health(edge.clone(), health.clone()));
+        life.renew_certificate(https.clone(), tls::server_config);
+        life.make_backups("telegraph");
+        life.form_cluster(announce(life.node.clone(), Arc::clone(&discovery), rest_addr));
+
         let node_id = edge.api.node.status().node_id;
         tracing::info!(
             target: LOG, node_id, %rest_addr, raft_addr = %edge.api.node.local_addr(), "serving"
@@ -231,26 +212,15 @@ impl Manager {
             rest_addr,
             operations_addr,
             discovery,
-            discovery_addr,
             health,
-            stop,
-            tasks,
             _client_threads: client_threads,
-            refusal,
         })
     }
 
     /// Also takes the owner's commands at a socket in an existing directory. Commands accept that
     /// as their data directory, unless they read files. Fails if it cannot listen there.
     pub fn listen_in(&self, directory: &std::path::Path) -> std::io::Result<()> {
-        let errors = self.node().task_errors().clone();
-        let serving = socket::serve(
-            socket::listen(directory)?,
-            self.admin.clone(),
-            errors,
-            self.stop.clone(),
-        );
-        self.tasks.spawn_finite("the second socket", serving);
+        self.edge.life.serve(socket::listen(directory)?, self.admin.clone());
         Ok(())
     }
 
@@ -271,7 +241,7 @@ impl Manager {
 
     /// Address at which discovery requests are answered; `None` if discovery is off.
     pub fn discovery_addr(&self) -> Option<SocketAddr> {
-        self.discovery_addr
+        self.edge.discovery_addr
     }
 
     /// This manager's node in the cluster.
@@ -303,16 +273,10 @@ impl Manager {
     ///
     /// In the last two cases, the manager still runs but is not reliable, and must be shut down.
     pub async fn join(&self) -> ManagerError {
-        let mut refusal = self.refusal.clone();
-        let refused = async move {
-            // No sender and no error: the cluster is formed, and this branch is no longer needed.
-            refusal.wait_for(Option::is_some).await.ok().and_then(|error| error.clone())
-        };
-        tokio::select! {
-            biased;
-            Some(error) = refused => ManagerError::ClusterNotFormed(error),
-            reason = self.node().stopped() => ManagerError::Stopped(reason),
-            why = self.tasks.failed() => ManagerError::Internal(why),
+        match self.edge.life.ended().await {
+            End::Refused(error) => ManagerError::ClusterNotFormed(error),
+            End::Stopped(reason) => ManagerError::Stopped(reason),
+            End::Failed(why) => ManagerError::Internal(why),
         }
     }
 
@@ -322,42 +286,38 @@ impl Manager {
     ///
     /// Call this before [`Manager::shutdown`], with a time limit.
     pub async fn wait_until_expendable(&self) {
-        departure::wait_until_expendable(&self.edge).await;
+        let on_wait = || {
+            tracing::warn!(
+                target: "telegraph_manager::server::departure",
+                "delaying shutdown, because the others would have no quorum: waiting until another \
+                 manager returns or --stop-wait expires"
+            );
+        };
+        self.edge.life.wait_until_expendable(&|| describe(&self.edge), on_wait).await;
     }
 
     /// Stops in order: new clients are sent elsewhere, requests in progress are answered,
     /// leadership is handed over, and everything is flushed. Fails if the node had failed before,
     /// fails to close, or has not stopped after 20 seconds ([`Node::shutdown_within`]).
     pub async fn shutdown(&self) -> Result<(), StopReason> {
-        self.tasks.allow_exit();
         // 1. Sends no new clients here.
-        self.edge.set_stopping();
-        if matches!(self.edge.stop_reason(), Some(StopReason::Removed)) {
-            data_dir::note_removal(&self.edge.data_dir);
-        }
+        self.edge.life.stopping.cancel();
         set_health(&self.health, false).await;
         if let Some(responder) = self.discovery.lock().await.take() {
             responder.shutdown().await;
         }
         // 2. Lets requests in progress end, while the node can still answer them. Another manager
         // leads meanwhile, so that writes go on elsewhere.
-        self.https.close();
-        self.edge.tracker.close();
-        let draining = tokio::time::timeout(REQUEST_DRAIN_TIMEOUT, self.edge.tracker.wait());
-        let (drained, ()) = tokio::join!(draining, self.hand_over());
-        if drained.is_err() {
+        let (is_drained, ()) = tokio::join!(self.https.drain(), self.hand_over());
+        if !is_drained {
             tracing::warn!(
                 target: LOG,
                 "shutdown timed out waiting for requests in flight; closing their connections. No \
                  action is needed"
             );
-            self.https.abort();
-            let _ = tokio::time::timeout(TASK_STOP_TIMEOUT, self.edge.tracker.wait()).await;
         }
-        // 3. Stops the tasks. No client is left that needs them.
-        self.stop_tasks().await;
-        // 4. Stops the node last, because everything above needs it.
-        self.node().shutdown_within(NODE_STOP_TIMEOUT).await
+        // 3. Stops the tasks and the node. No client is left that needs them.
+        self.edge.life.stop().await
     }
 
     /// Hands leadership over, if this manager leads and another one can.
@@ -371,26 +331,13 @@ impl Manager {
 
     /// Stops at once, like a killed process: cuts connections and hands nothing over.
     pub async fn halt(&self) {
-        self.tasks.allow_exit();
+        self.edge.life.tasks.cancel();
         self.https.abort();
         self.discovery.lock().await.take();
-        self.stop.cancel();
         self.node().halt().await;
-        self.edge.tracker.close();
         // Waits only so that their memory is released. A killed process would not wait for them.
-        let _ = tokio::time::timeout(TASK_STOP_TIMEOUT, self.edge.tracker.wait()).await;
-        self.stop_tasks().await;
-    }
-
-    async fn stop_tasks(&self) {
-        self.stop.cancel();
-        if !self.tasks.end(TASK_STOP_TIMEOUT).await {
-            tracing::warn!(
-                target: LOG,
-                "shutdown timed out waiting for background tasks; stopping without them. No action \
-                 is needed, but report it as a bug if it repeats"
-            );
-        }
+        self.https.drain().await;
+        self.edge.life.stop_tasks().await;
     }
 }
 
@@ -400,4 +347,5 @@ struct Listeners {
     rest_addr: SocketAddr,
     client_threads: ClientThreads,
     operations: Option<(TcpListener, SocketAddr)>,
+    tls: rustls::ServerConfig,
 }

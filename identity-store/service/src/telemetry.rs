@@ -10,17 +10,15 @@ mod repetition;
 pub mod troubleshooting;
 
 use std::io::IsTerminal;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use clap::ValueEnum;
 pub use otlp::Exporter;
-use raft_core_ops::admin::log_filter::{NOT_OURS, QUIET, complete};
+use raft_core_ops::admin::log_filter::{self, QUIET};
 pub(crate) use repetition::{AUDIT_TARGET, SUPPRESSED};
 use serde::Deserialize;
-use tracing::level_filters::LevelFilter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
-use tracing_subscriber::{EnvFilter, Layer as _, Registry, reload};
+use tracing_subscriber::{EnvFilter, Layer as _, reload};
 
 use crate::telemetry::repetition::RepetitionLimit;
 
@@ -39,11 +37,6 @@ pub enum LogFormat {
 pub const DEFAULT_FILTER: &str = "warn,telegraph_manager=info,raft_core=info,\
     raft_core_discovery=info,identity_store=info";
 
-/// Filter of this process as it was given, and the means to replace it.
-type Filter = (String, reload::Handle<EnvFilter, Registry>);
-
-static FILTER: Mutex<Option<Filter>> = Mutex::new(None);
-
 /// Starts logging with a filter in the syntax of `tracing_subscriber::EnvFilter`, for example
 /// `info,telegraph_manager=debug`. Fails if the filter is malformed or logging was started before.
 pub fn start(format: LogFormat, filter: &str, exporter: Option<&Exporter>) -> anyhow::Result<()> {
@@ -57,30 +50,12 @@ pub fn start(format: LogFormat, filter: &str, exporter: Option<&Exporter>) -> an
     };
     let logs = tracing_subscriber::registry().with(parsed).with(lines);
     logs.with(exporter.map(Exporter::layer)).with(RepetitionLimit::new()).try_init()?;
-    *lock_filter() = Some((filter.to_owned(), handle));
-    Ok(())
-}
-
-/// Returns the filter in force; `None` if logging was not started here.
-pub(crate) fn filter() -> Option<String> {
-    lock_filter().as_ref().map(|(text, _)| text.clone())
-}
-
-/// Replaces the filter until the process ends. `default` is [`DEFAULT_FILTER`].
-pub(crate) fn set_filter(filter: &str) -> anyhow::Result<()> {
-    let mut in_force = lock_filter();
-    let Some((text, handle)) = &mut *in_force else { anyhow::bail!(NOT_OURS) };
-    let filter = complete(filter, DEFAULT_FILTER, |it| it.parse::<LevelFilter>().is_ok())?;
-    handle.reload(parse(&filter)?)?;
-    *text = filter;
+    let reload = move |filter: &str| Ok(handle.reload(parse(filter)?)?);
+    log_filter::offer(filter, DEFAULT_FILTER, Box::new(reload));
     Ok(())
 }
 
 /// Parses a filter, and adds the directives that keep secrets out. Fails if it is malformed.
 pub fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
     Ok(EnvFilter::try_new(format!("{filter},{}", QUIET.join(",")))?)
-}
-
-fn lock_filter() -> MutexGuard<'static, Option<Filter>> {
-    FILTER.lock().unwrap_or_else(PoisonError::into_inner)
 }

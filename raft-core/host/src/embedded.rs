@@ -1,7 +1,8 @@
 #![doc = include_str!("../EXISTING.md")]
 
-// `launch.rs` checks the settings (`flags.rs`, `switches.rs`) and starts a node, and `life.rs` runs
-// its tasks and stops it. An operator's command (`commands.rs`) reaches it through `admin.rs`.
+// `launch.rs` checks the settings (`flags.rs`, `switches.rs`) and starts a node, which the
+// module `life` of raft-core-ops then runs, with `hooks.rs` for its log and `admin.rs` for further
+// commands (`commands.rs`).
 // `operator.rs` offers these parts to an embedder, and the host calls them directly.
 
 mod admin;
@@ -9,11 +10,11 @@ mod certs;
 pub(crate) mod commands;
 pub(crate) mod error;
 pub(crate) mod flags;
+pub(crate) mod hooks;
 pub(crate) mod inspection;
 pub(crate) mod json_line;
 mod key_limits;
 pub(crate) mod launch;
-pub(crate) mod life;
 pub(crate) mod listing;
 mod operator;
 pub(crate) mod particulars;

@@ -5,12 +5,11 @@ use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
-use raft_core_ops::admin::log_filter::{NOT_OURS, QUIET, complete};
-use tracing_subscriber::filter::{EnvFilter, LevelFilter};
+use raft_core_ops::admin::log_filter::{self, QUIET, is_level};
+use tracing_subscriber::filter::EnvFilter;
 use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::reload;
 use tracing_subscriber::util::SubscriberInitExt as _;
-use tracing_subscriber::{Registry, reload};
 
 use crate::embedded::error::WrongSettings;
 use crate::settings::{DEFAULT_LOG, LogFormat, Settings};
@@ -20,16 +19,6 @@ pub(crate) const ACCESS_TARGET: &str = "raft_core_host::access";
 /// Shortest time between two lines about refused handshakes, which strangers can cause.
 const HANDSHAKE_PAUSE: Duration = Duration::from_secs(10);
 
-struct Filter {
-    text: String,
-    /// Directive that keeps the access log on under any filter.
-    access: String,
-    handle: reload::Handle<EnvFilter, Registry>,
-}
-
-/// Empty if the application has installed its own subscriber.
-static FILTER: Mutex<Option<Filter>> = Mutex::new(None);
-
 /// Installs a subscriber, unless the application has installed its own.
 pub(crate) fn start(settings: &Settings, has_access_log: bool) -> Result<(), WrongSettings> {
     // The filter would take any other word for a target, and then log nothing.
@@ -38,6 +27,7 @@ pub(crate) fn start(settings: &Settings, has_access_log: bool) -> Result<(), Wro
         let levels = "error, warn, info, debug, trace or TARGET=LEVEL";
         return Err(WrongSettings(format!("--log: expected {levels}, but found `{word}`")));
     }
+    // This keeps the access log on under any filter.
     let access = if has_access_log { format!(",{ACCESS_TARGET}=info") } else { String::new() };
     let filter = EnvFilter::try_new(settings.log.replace(' ', "") + &access);
     let filter = filter.map_err(|error| WrongSettings(format!("--log: {error}")))?;
@@ -49,23 +39,13 @@ pub(crate) fn start(settings: &Settings, has_access_log: bool) -> Result<(), Wro
         LogFormat::Json => log.with(lines.json()).try_init(),
     };
     if installed.is_ok() {
-        let filter = Filter { text: settings.log.clone(), access, handle };
-        *FILTER.lock().unwrap_or_else(PoisonError::into_inner) = Some(filter);
+        let reload = move |text: &str| {
+            let whole = format!("{text},{}{access}", QUIET.join(","));
+            Ok(handle.reload(EnvFilter::try_new(whole)?)?)
+        };
+        log_filter::offer(&settings.log, DEFAULT_LOG, Box::new(reload));
     }
     Ok(())
-}
-
-/// Replaces the filter until the process ends, if one is given. Returns the one in force.
-pub(crate) fn set_filter(given: Option<&str>) -> anyhow::Result<String> {
-    let mut filter = FILTER.lock().unwrap_or_else(PoisonError::into_inner);
-    let filter = filter.as_mut().context(NOT_OURS)?;
-    if let Some(given) = given {
-        let text = complete(given, DEFAULT_LOG, is_level)?;
-        let whole = format!("{text},{}{}", QUIET.join(","), filter.access);
-        filter.handle.reload(EnvFilter::try_new(whole)?)?;
-        filter.text = text;
-    }
-    Ok(filter.text.clone())
 }
 
 pub(crate) fn refused_handshake(from: SocketAddr, error: &io::Error) {
@@ -80,8 +60,4 @@ pub(crate) fn refused_handshake(from: SocketAddr, error: &io::Error) {
              ca.pem, and use a name of the certificate. This is logged at most every 10 s"
         );
     }
-}
-
-fn is_level(word: &str) -> bool {
-    word.parse::<LevelFilter>().is_ok()
 }

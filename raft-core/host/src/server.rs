@@ -2,32 +2,25 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::ArgMatches;
-use raft_core::Node;
 use raft_core_ops::certs::tls::server_config_with_tls12;
 use raft_core_ops::cli::output;
 use raft_core_ops::cli::signals::Signals;
 use raft_core_ops::http::client_threads::ClientThreads;
 use raft_core_ops::http::connection::Purpose;
 use raft_core_ops::http::listener::Listener;
-use tokio::time::timeout;
-use tokio_util::task::{AbortOnDropHandle, TaskTracker};
+use tokio_util::task::TaskTracker;
 
 use crate::application::Application;
 use crate::embedded::error::{Replaced, WrongSettings};
-use crate::embedded::launch::Launch;
-use crate::embedded::life::Life;
+use crate::embedded::launch::{Launch, Launched};
 use crate::gateway::state::Gateway;
 use crate::logging;
 use crate::settings::Settings;
 use crate::settings::switches::ACCESS_LOG;
 use crate::tokens::Tokens;
-
-/// Maximum time for the requests in progress at a shutdown.
-const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What lasts for the whole process, also if the node has to rejoin.
 struct Process<'a> {
@@ -41,11 +34,8 @@ struct Process<'a> {
 
 /// One life of the node, with its gateway.
 struct Server {
-    life: Life,
+    life: Launched,
     http: Listener,
-    connections: TaskTracker,
-    _renewal: AbortOnDropHandle<()>,
-    _tokens: AbortOnDropHandle<()>,
     _threads: ClientThreads,
 }
 
@@ -72,7 +62,7 @@ pub(crate) async fn serve(
             () = signals.stop() => return Ok(()),
         };
         let has_failed = tokio::select! {
-            () = server.life.ended.cancelled() => true,
+            _ = server.life.replica.ended() => true,
             () = signals.stop() => false,
         };
         if !has_failed {
@@ -93,8 +83,7 @@ impl<'a> Process<'a> {
         settings: &'a Settings,
         flags: &'a ArgMatches,
     ) -> anyhow::Result<Process<'a>> {
-        let mut launch = Launch::new(application.program(), settings, flags)?;
-        launch.set_log_filter = logging::set_filter;
+        let launch = Launch::new(application.program(), settings, flags)?;
         let tokens = Tokens::open(settings.tokens()?, application.scopes());
         let tokens = Arc::new(tokens.map_err(|error| WrongSettings(format!("{error:#}")))?);
         let address = settings.rest_listen()?;
@@ -108,41 +97,32 @@ impl<'a> Process<'a> {
         let address = port.local_addr()?;
 
         let (life, make_router) = launch.start(|node| application.start(node, self.flags)).await?;
-        let node = &life.replica.node;
+        let (node, tasks) = (&life.replica.node, &life.replica.tasks);
         // A token may have been revoked during a long start.
         tokio::task::block_in_place(|| self.tokens.reload());
-        let following = Arc::clone(&self.tokens).follow(node.task_errors().clone());
-        let tokens = AbortOnDropHandle::new(tokio::spawn(following));
+        tasks.spawn("tokens", Arc::clone(&self.tokens).follow(node.task_errors().clone()));
         let document = application.document();
         let gateway = Gateway::new(&life.replica, &self.tokens, settings, self.flags, document);
 
-        let (threads, connections) = (ClientThreads::start()?, TaskTracker::new());
+        let threads = ClientThreads::start()?;
         let tls = node.watch_tls().borrow().as_ref().map(server_config_with_tls12).transpose()?;
         let on_client_threads = threads.handle.enter();
         let router = make_router(&gateway);
-        let http = Listener::new(gateway.slots.clone(), connections.clone(), router, tls)
+        let http = Listener::new(gateway.slots.clone(), TaskTracker::new(), router, tls)
             .with_streams(gateway.streams())
             .on_refused_handshake(logging::refused_handshake)
             .dropping_vanished_clients();
         let accepting = tokio::net::TcpListener::from_std(port)?;
-        connections.spawn(http.clone().run(accepting, Purpose::Clients));
+        tasks.spawn_vital("http-listener", http.clone().run(accepting, Purpose::Clients));
         drop(on_client_threads);
 
-        let renewal =
-            AbortOnDropHandle::new(tokio::spawn(renew_certificate(node.clone(), http.clone())));
+        life.replica.renew_certificate(http.clone(), server_config_with_tls12);
         let data_dir = life.replica.data_dir.display();
         tracing::info!(%address, %data_dir, "serving the HTTP API");
         if settings.cluster.dev {
             output::line(&format!("Serving http://{address} with --data-dir {data_dir}"));
         }
-        Ok(Server {
-            life,
-            http,
-            connections,
-            _renewal: renewal,
-            _tokens: tokens,
-            _threads: threads,
-        })
+        Ok(Server { life, http, _threads: threads })
     }
 }
 
@@ -165,34 +145,12 @@ impl Server {
     async fn stop(self) -> anyhow::Result<()> {
         tracing::info!("stopping");
         self.life.replica.stopping.cancel();
-        self.http.close();
-        self.connections.close();
-        if timeout(STOP_TIMEOUT, self.connections.wait()).await.is_err() {
+        if !self.http.drain().await {
             tracing::warn!(
                 "stopping the node: some requests have not ended in time, and are cut off; their \
                  writes may still be applied, so their callers must check before retrying"
             );
-            self.http.abort();
         }
         self.life.stop().await
-    }
-}
-
-async fn renew_certificate(node: Node, http: Listener) {
-    let mut in_force = node.watch_tls();
-    while in_force.changed().await.is_ok() {
-        let renewed = in_force.borrow_and_update().as_ref().map(server_config_with_tls12);
-        if let Some(renewed) = &renewed {
-            node.task_errors().record("https-reload", "renew the HTTPS certificate", renewed);
-        }
-        match renewed {
-            Some(Ok(tls)) => http.replace_certificate(tls),
-            Some(Err(error)) => tracing::error!(
-                %error,
-                "failed to renew the HTTPS certificate; still using the old one, so check the TLS \
-                 files"
-            ),
-            None => {}
-        }
     }
 }

@@ -110,7 +110,8 @@ impl TestHost {
         std::fs::write(&token_file, "")?;
         let tokens = Arc::new(Tokens::open(Some(token_file.clone()), application.scopes())?);
 
-        let builder = NodeBuilder::from(settings.config(program, flags)?);
+        let config = settings.config(program, flags)?;
+        let builder = NodeBuilder::from(config.clone());
         let Started { node, own: make_router, .. } = application.start(builder, flags).await?;
         node.bootstrap().await?;
         node.wait_for_read(ReadLevel::Linearizable, START_TIMEOUT).await?;
@@ -119,7 +120,7 @@ impl TestHost {
             let life = Duration::from_secs(keys.ttl_seconds);
             Box::pin(node.set_key_limits(keys.keys, life, START_TIMEOUT)).await?;
         }
-        let replica = Replica::new(node, program, &settings.cluster, Default::default());
+        let replica = Replica::new(node, program, &config, Default::default(), keys);
         while replica.readiness().is_err() {
             replica.node.wait_for_read(ReadLevel::Linearizable, START_TIMEOUT).await?;
             tokio::task::yield_now().await;

@@ -125,6 +125,7 @@ impl Tokens {
                 );
             }
         }
+        std::future::pending().await
     }
 
     fn with_hash(&self, hash: &Hash) -> Option<Caller> {

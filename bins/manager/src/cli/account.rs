@@ -14,7 +14,7 @@ use telegraph_proto::admin::{
 use telegraph_proto::invitation::{Fields, PREFIX};
 use telegraph_proto::text::printable;
 use telegraph_service::operator::overview::has_open_registration;
-use telegraph_service::operator::query::{describe_cluster, refusal};
+use telegraph_service::operator::query::{node_at, refusal};
 
 use crate::print;
 use crate::settings::args::SocketArgs;
@@ -107,7 +107,7 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
                  invitation code without a link"
             );
             print::result(socket.json, &json!({ "code": code, "link": link }), text);
-            let cluster = describe_cluster(&socket.data_dir()?, ANSWER_TIMEOUT).await;
+            let cluster = node_at(&socket.data_dir()?, ANSWER_TIMEOUT).cluster().await;
             if cluster.is_ok_and(|it| has_open_registration(&it)) {
                 print::warning(
                     "anybody can register without this invitation. To require one, give all \

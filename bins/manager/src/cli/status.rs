@@ -13,7 +13,7 @@ use raft_core_ops::admin::observations::HOLD;
 use raft_core_ops::admin::status::AWAITS_VOTE;
 use raft_core_ops::cli::output::readiness_code;
 use serde_json::json;
-use telegraph_service::operator::query::{describe_cluster, describe_manager};
+use telegraph_service::operator::query::node_at;
 use telegraph_service::probe::Probe;
 use tokio::time::sleep;
 
@@ -123,7 +123,7 @@ pub(crate) async fn health(
             (readiness.is_ready || matches!(unmet[..], [HOLD | AWAITS_VOTE]), readiness.detail)
         }
         Target::Socket(data_dir) => {
-            let status = describe_manager(&data_dir, query.timeout.0).await?;
+            let status = node_at(&data_dir, query.timeout.0).status().await?;
             let mut lines = table::checks(&status);
             let hold = status.observations.iter().find(|it| it.name == HOLD);
             lines.extend(hold.map(|it| format!("note: {}", it.detail)));
@@ -141,7 +141,7 @@ pub(crate) async fn health(
 pub(crate) async fn status(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     if args.web {
         let data_dir = args.query.data_dir()?.ok_or(SettingsError::NoDirectoryForPage)?;
-        let look = async || describe_cluster(&data_dir, args.query.timeout.0).await;
+        let look = async || node_at(&data_dir, args.query.timeout.0).cluster().await;
         return page::serve(args.page_port.unwrap_or(0), !args.no_open, look)
             .await
             .map(|()| ExitCode::SUCCESS);
@@ -170,7 +170,7 @@ pub(crate) async fn status(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 /// Prints the state of all managers, as the one with this data directory sees them. Returns whether
 /// all is well.
 async fn print_cluster(data_dir: &Path, args: &StatusArgs) -> anyhow::Result<bool> {
-    Ok(table::print(&describe_cluster(data_dir, args.query.timeout.0).await?, args.json))
+    Ok(table::print(&node_at(data_dir, args.query.timeout.0).cluster().await?, args.json))
 }
 
 /// Prints what a manager answers to everyone over the network. Returns whether it is ready.

@@ -1,35 +1,116 @@
-//! Operators' requests about accounts, between their messages and the `Api`.
+//! What a manager adds to the admin service of `raft-core-ops`: the calls about its accounts.
+
+use std::sync::Arc;
 
 use identity_store::{Account, AdminAction};
+use raft_core_ops::life::Life;
+use raft_core_ops::life::service::{Accounts, Answer, Served, refused};
 use telegraph_proto::admin::change_account_request::Action;
-use telegraph_proto::admin::{self, AccountPage, Done};
-use tonic::Status;
+use telegraph_proto::admin::{
+    self, AccountPage, ChangeAccountRequest, CompactReply, CompactRequest, DescribeAccountRequest,
+    Done, Invitation, InviteRequest, ListAccountsRequest, ManagerStatus,
+};
+use tonic::{Request, Response, Status};
 
-use crate::api::Api;
+use crate::admin::observations;
+use crate::api::administration::invitation_hash;
 use crate::api::error::ApiError;
+use crate::api::{Api, token};
 use crate::clock::rfc3339;
+use crate::edge::state::Edge;
+use crate::storage::compaction::Compactor;
 
-pub(super) async fn list(api: &Api, after: &str) -> Result<AccountPage, Status> {
-    let after = (!after.is_empty()).then(|| after.parse()).transpose();
-    let after = after.map_err(|error| status(ApiError::from(error)))?;
-    let (accounts, next) = api.accounts(after.as_ref()).await.map_err(status)?;
-    let next = next.map(|name| name.to_string()).unwrap_or_default();
-    Ok(AccountPage { accounts: accounts.iter().map(summary).collect(), next })
+pub(crate) type Admin = Arc<raft_core_ops::life::service::Admin<Administration>>;
+
+#[derive(Debug)]
+pub(crate) struct Administration {
+    pub(crate) edge: Edge,
+    pub(crate) compactor: Compactor,
 }
 
-pub(super) async fn describe(api: &Api, name_or_id: &str) -> Result<admin::Account, Status> {
-    let account = api.find_account(name_or_id).await.map_err(status)?;
-    let sessions = api.live_sessions(&account.account_id).map_err(status)?;
-    let sessions = sessions.into_iter().map(|session| admin::Session {
-        session_id: hex::encode(session.session_id),
-        device_name: session.device_name,
-        created: rfc3339(session.created_unix_ms),
-        expires: rfc3339(session.expires_unix_ms),
-    });
-    Ok(admin::Account { sessions: sessions.collect(), ..summary(&account) })
+impl Served for Administration {
+    fn life(&self) -> &Arc<Life> {
+        &self.edge.life
+    }
+
+    fn describe(&self) -> ManagerStatus {
+        observations::describe(&self.edge)
+    }
+
+    fn accounts(&self) -> Result<&dyn Accounts, Status> {
+        Ok(self)
+    }
 }
 
-pub(super) async fn change(api: &Api, name_or_id: &str, action: Action) -> Result<Done, Status> {
+#[tonic::async_trait]
+impl Accounts for Administration {
+    async fn list(&self, request: Request<ListAccountsRequest>) -> Answer<AccountPage> {
+        let after = &request.get_ref().after;
+        let after = (!after.is_empty()).then(|| after.parse()).transpose();
+        let after = after.map_err(|error| status(ApiError::from(error)))?;
+        let (accounts, next) = self.edge.api.accounts(after.as_ref()).await.map_err(status)?;
+        let next = next.map(|name| name.to_string()).unwrap_or_default();
+        Ok(Response::new(AccountPage { accounts: accounts.iter().map(summary).collect(), next }))
+    }
+
+    async fn show(&self, request: Request<DescribeAccountRequest>) -> Answer<admin::Account> {
+        let api = &self.edge.api;
+        let account = api.find_account(&request.get_ref().account).await.map_err(status)?;
+        let sessions = api.live_sessions(&account.account_id).map_err(status)?;
+        let sessions = sessions.into_iter().map(|session| admin::Session {
+            session_id: hex::encode(session.session_id),
+            device_name: session.device_name,
+            created: rfc3339(session.created_unix_ms),
+            expires: rfc3339(session.expires_unix_ms),
+        });
+        Ok(Response::new(admin::Account { sessions: sessions.collect(), ..summary(&account) }))
+    }
+
+    async fn change(&self, request: Request<ChangeAccountRequest>) -> Answer<Done> {
+        let wanted = request.get_ref();
+        let act = self.life().act(&request, name(wanted.action()), &wanted.account);
+        let changing = change(&self.edge.api, &wanted.account, wanted.action());
+        act.because(&wanted.reason).run(changing).await
+    }
+
+    async fn invite(&self, request: Request<InviteRequest>) -> Answer<Invitation> {
+        let (api, wanted) = (&self.edge.api, request.get_ref());
+        let code = hex::encode(token::random::<16>().map_err(refused)?);
+        let act = self.life().act(&request, "account invite", &invitation_name(&code));
+        let inviting = async {
+            api.invite(&code, wanted.lifetime_ms).await.map_err(status)?;
+            Ok(Invitation { link: api.link(&code).map_err(status)?, code })
+        };
+        act.because(&wanted.reason).run(inviting).await
+    }
+
+    async fn revoke_invitation(&self, request: Request<Invitation>) -> Answer<Done> {
+        let code = &request.get_ref().code;
+        let revoking = async {
+            self.edge.api.revoke_invitation(code).await.map_err(status)?;
+            Ok(Done {})
+        };
+        self.life()
+            .act(&request, "account revoke-invitation", &invitation_name(code))
+            .run(revoking)
+            .await
+    }
+
+    async fn compact(&self, request: Request<CompactRequest>) -> Answer<CompactReply> {
+        let compacting = async {
+            let (before_bytes, after_bytes) = self.compactor.compact().await.map_err(refused)?;
+            Ok(CompactReply { before_bytes, after_bytes })
+        };
+        self.life().act(&request, "compact", "").run(compacting).await
+    }
+}
+
+/// Returns the name of an invitation in the audit log, which does not reveal its code.
+fn invitation_name(code: &str) -> String {
+    hex::encode(&invitation_hash(code)[..8])
+}
+
+async fn change(api: &Api, name_or_id: &str, action: Action) -> Result<Done, Status> {
     let action = match action {
         Action::Disable => AdminAction::Disable,
         Action::Enable => AdminAction::Enable,
@@ -48,7 +129,7 @@ pub(super) async fn change(api: &Api, name_or_id: &str, action: Action) -> Resul
 }
 
 /// Returns the name of an action in the audit log: that of its command.
-pub(super) fn name(action: Action) -> &'static str {
+fn name(action: Action) -> &'static str {
     match action {
         Action::Disable => "account disable",
         Action::Enable => "account enable",

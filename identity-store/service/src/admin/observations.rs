@@ -1,15 +1,14 @@
-//! Observations of a manager: those of every node, and those of its key log and roster.
+//! What a manager adds to the status of its node: its accounts, key log and roster.
 
 use raft_core::membership::Role;
-use raft_core_ops::admin::observations;
-use telegraph_proto::admin::Check;
+use telegraph_proto::admin::{Check, ManagerStatus, Timing};
 use telegraph_proto::key_log::MAX_ENTRIES;
 
 use crate::api::Api;
 use crate::api::roster::RosterHealth;
 use crate::clock::{is_future, rfc3339, unix_ms};
 use crate::config::RegistrationPolicy;
-use crate::config::program::PROGRAM;
+use crate::edge::state::Edge;
 
 /// Name of the observation of a manager at which anybody can register.
 pub(crate) const OPEN_REGISTRATION: &str = "registration";
@@ -24,10 +23,31 @@ const UNFINISHED: &str = "keys are neither confirmed nor changed yet: once all m
 const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.head is damaged: \
                         a leader may have been broken into. See docs/operating/roster.md";
 
-pub(super) fn of(api: &Api, roster: &RosterHealth) -> Vec<Check> {
-    let common =
-        observations::of(&api.node, PROGRAM).into_iter().chain(api.backups.observations(&api.node));
-    common.chain(trust(api, roster)).chain(roster_date(api)).chain(registration(api)).collect()
+/// Describes this manager.
+pub(crate) fn describe(edge: &Edge) -> ManagerStatus {
+    let node = &edge.api.node;
+    // The view cannot be read while it is replaced by a snapshot.
+    let counts = edge.api.reader.counts().unwrap_or_default();
+    let (count, seconds) = edge.metrics.all_requests();
+    let (health, roster) = (node.storage_health(), edge.api.roster_health());
+    let mut common = edge.life.describe();
+    let own = [trust(&edge.api, &roster), roster_date(&edge.api), registration(&edge.api)];
+    common.observations.extend(own.into_iter().flatten());
+    ManagerStatus {
+        accounts: counts.accounts,
+        accounts_online: counts.online,
+        requests: Some(timing(count, seconds)),
+        syncs: Some(timing(health.syncs, health.sync_time.as_secs_f64())),
+        signing_key: node.signing_key().into(),
+        roster_size: roster.size as u32,
+        confirms_keys: roster.confirms,
+        lacks_discovery: edge.discovery_addr.is_none(),
+        ..common
+    }
+}
+
+fn timing(count: u64, seconds: f64) -> Timing {
+    Timing { count, total_us: (seconds * 1e6) as u64 }
 }
 
 fn registration(api: &Api) -> Option<Check> {

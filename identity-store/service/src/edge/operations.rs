@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use raft_core_metrics::Page;
 use raft_core_ops::admin::status;
+use raft_core_ops::cli::output::check_line;
 use raft_core_ops::http::connection::{Connection, Purpose};
 use telegraph_proto::admin::Check;
 use telegraph_proto::rest;
@@ -25,7 +26,6 @@ use crate::edge::rest::{HandlerResult, success};
 use crate::edge::state::Edge;
 use crate::storage::data_dir;
 use crate::telemetry;
-use crate::telemetry::troubleshooting;
 
 /// Pause between two looks at the state of a manager that is not ready.
 const READY_PAUSE: Duration = Duration::from_millis(50);
@@ -49,13 +49,7 @@ pub(super) async fn readyz(
         let _ = timeout(edge.api.deadline, wait_until(&edge, is_ready)).await;
     }
     let checks = with_hold(&edge);
-    let lines: Vec<String> = checks
-        .iter()
-        .map(|check| {
-            let sign = if check.is_met { '+' } else { '-' };
-            format!("[{sign}]{} {}", check.name, check.detail)
-        })
-        .collect();
+    let lines = Vec::from_iter(checks.iter().map(check_line));
     if !checks.iter().all(|check| check.is_met) {
         return Failure::new(ProblemKind::NoLeader, lines.join("; ")).into_response();
     }
@@ -68,7 +62,7 @@ pub(super) async fn readyz(
 /// Waits until this manager passes its checks or stops. The hold after a restore does not count,
 /// because operators start the other managers only after this one.
 pub(crate) async fn wait_until_ready(edge: &Edge) {
-    wait_until(edge, |edge| checks(edge).iter().all(|check| check.is_met)).await;
+    wait_until(edge, |edge| edge.life.checks().iter().all(|check| check.is_met)).await;
 }
 
 async fn wait_until(edge: &Edge, holds: fn(&Edge) -> bool) {
@@ -77,14 +71,13 @@ async fn wait_until(edge: &Edge, holds: fn(&Edge) -> bool) {
     }
 }
 
-/// Returns the conditions under which this manager is ready, and whether they are met.
-pub(crate) fn checks(edge: &Edge) -> [Check; 4] {
-    status::checks(&edge.api.node, edge.is_stopping(), troubleshooting::advice_on_refusal)
-}
-
 /// Returns the conditions under which clients should use this manager.
 fn with_hold(edge: &Edge) -> Vec<Check> {
-    checks(edge).into_iter().chain(status::wait_after_start(&edge.api.node, PROGRAM)).collect()
+    edge.life
+        .checks()
+        .into_iter()
+        .chain(status::wait_after_start(&edge.api.node, PROGRAM))
+        .collect()
 }
 
 /// Time for which a rendered metrics page is reused. A client that requests thousands of pages and
@@ -166,9 +159,9 @@ pub(crate) fn render(edge: &Edge) -> Result<String, ApiError> {
     page.gauge("manager_info", &name, "1, with the name of the manager.", 1);
     let votes = api.node.members().is_voter(api.node.status().node_id);
     page.gauge("manager_votes", "", "1 if this manager has a vote.", u64::from(votes));
-    api.backups.expose(&api.node, &mut page);
-    let scheduled = edge.metrics.last_backup.get().max(api.backups.newest());
-    if let Some(newest) = data_dir::noted_backup(&edge.data_dir).max(scheduled) {
+    edge.life.backups.expose(&api.node, &mut page);
+    let scheduled = edge.metrics.last_backup.get().max(edge.life.backups.newest());
+    if let Some(newest) = data_dir::noted_backup(&edge.life.data_dir).max(scheduled) {
         edge.metrics.last_backup.set(newest);
     }
     edge.metrics.expose(&mut page);

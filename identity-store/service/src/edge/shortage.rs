@@ -49,7 +49,7 @@ fn at_stop(edge: &Edge) -> Option<&'static str> {
 }
 
 fn at_present(edge: &Edge) -> Option<&'static str> {
-    match File::open(&edge.data_dir) {
+    match File::open(&edge.life.data_dir) {
         Err(error) => is_exhausted(&error).then_some(NO_DESCRIPTORS),
         Ok(directory) => {
             let space = fstatvfs(directory).ok().filter(|it| it.f_blocks > 0)?;

@@ -1,8 +1,6 @@
 //! State shared by all requests.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -11,8 +9,8 @@ use futures_util::FutureExt as _;
 use raft_core::error::StopReason;
 use raft_core::membership::Member;
 use raft_core_net::Admission;
-use raft_core_ops::admin::rivals::Neighbourhood;
 use raft_core_ops::http::listener::Slots;
+use raft_core_ops::life::Life;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio_util::task::TaskTracker;
@@ -53,6 +51,7 @@ pub(crate) struct Edge(Arc<Shared>);
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) api: Api,
+    pub(crate) life: Arc<Life>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) limits: Slots,
     /// Time limit for a whole request.
@@ -61,8 +60,6 @@ pub(crate) struct Shared {
     pub(crate) tracker: TaskTracker,
     /// Configured members, reported by `/cluster` until the cluster is formed.
     pub(crate) members: Vec<Member>,
-    pub(crate) neighbourhood: Neighbourhood,
-    pub(crate) data_dir: PathBuf,
     /// Address at which discovery requests are answered, if any.
     pub(crate) discovery_addr: Option<SocketAddr>,
     /// OpenAPI document, generated once and shared by all responses. It is passed in, because it is
@@ -72,8 +69,6 @@ pub(crate) struct Shared {
     pub(crate) metrics_page: Mutex<Option<(Instant, Bytes)>>,
     /// Places of requests that wait until the manager is ready.
     pub(crate) readiness_places: Semaphore,
-    stop_requested: AtomicBool,
-    stopping: AtomicBool,
 }
 
 impl std::ops::Deref for Edge {
@@ -86,8 +81,8 @@ impl std::ops::Deref for Edge {
 impl Edge {
     pub(crate) fn new(
         api: Api,
+        life: Arc<Life>,
         config: &ManagerConfig,
-        tracker: TaskTracker,
         discovery_addr: Option<SocketAddr>,
         document: &Value,
     ) -> Self {
@@ -97,19 +92,16 @@ impl Edge {
         let (document, metrics_page) = (document.to_string().into(), Mutex::default());
         Self(Arc::new(Shared {
             api,
+            life,
             metrics,
             limits: slots(config),
             request_timeout,
-            tracker,
+            tracker: TaskTracker::new(),
             members: config.node.members.clone(),
-            neighbourhood: Neighbourhood::of(&config.node),
-            data_dir: config.node.data_dir.clone(),
             discovery_addr,
             document,
             metrics_page,
             readiness_places: Semaphore::new(READINESS_PLACES),
-            stop_requested: AtomicBool::default(),
-            stopping: AtomicBool::default(),
         }))
     }
 
@@ -118,21 +110,8 @@ impl Edge {
         self.api.node.stopped().now_or_never()
     }
 
-    /// Announces to the other managers that this one will stop as soon as they can do without it.
-    pub(crate) fn request_stop(&self) {
-        self.stop_requested.store(true, Ordering::Relaxed);
-    }
-
-    pub(crate) fn is_stop_requested(&self) -> bool {
-        self.stop_requested.load(Ordering::Relaxed)
-    }
-
-    /// Makes `/readyz` report that this manager is not ready, so that clients use another one.
-    pub(crate) fn set_stopping(&self) {
-        self.stopping.store(true, Ordering::Relaxed);
-    }
-
+    /// Returns `true` once clients should use another manager.
     pub(crate) fn is_stopping(&self) -> bool {
-        self.stopping.load(Ordering::Relaxed)
+        self.life.stopping.is_cancelled()
     }
 }

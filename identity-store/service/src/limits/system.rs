@@ -1,6 +1,4 @@
-//! Facts about a process that only Linux offers. Elsewhere, nothing is found.
-
-use std::fs::read_to_string;
+//! The priority of a thread, which only Linux offers.
 
 /// Niceness of hashing threads, above that of the process. Beside other work on the same core, a
 /// hash gets a tenth of the time. A single login waits for up to two hashes of flooding networks,
@@ -13,13 +11,4 @@ pub(crate) fn lower_thread_priority() {
         // A failure only costs latency.
         let _ = rustix::process::nice(NICENESS);
     }
-}
-
-/// Returns the user whose login has started a process.
-pub(crate) fn login_uid(pid: u32) -> Option<u32> {
-    read_to_string(format!("/proc/{pid}/loginuid"))
-        .ok()?
-        .parse()
-        .ok()
-        .filter(|uid| *uid != u32::MAX)
 }

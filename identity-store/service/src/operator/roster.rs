@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use futures_util::future::try_join_all;
 use prost::Message as _;
+use telegraph_proto::admin::trust_service_client::TrustServiceClient;
 use telegraph_proto::admin::{
     DraftRosterRequest, FinishUpgradeRequest, RosterDraft, SetRosterRequest,
 };
@@ -19,9 +20,8 @@ use telegraph_proto::identity::RosterBody;
 use telegraph_proto::roster::Roster;
 use tokio::time::sleep;
 
-use crate::admin::connect_trust;
 use crate::operator::overview::{asks_for, own_status};
-use crate::operator::query::{describe_cluster, refusal, within};
+use crate::operator::query::node_at;
 use crate::operator::roster::draft::{Draft, agreed};
 use crate::operator::roster::signer::Signer;
 
@@ -38,16 +38,14 @@ pub struct Unfinished;
 
 /// Begins the key log, and waits until it has all accounts.
 pub async fn finish_upgrade(data_dir: &Path, limit: Duration) -> Result<()> {
-    let asking = async {
-        let done = connect_trust(data_dir).await?.finish_upgrade(FinishUpgradeRequest {}).await;
-        done.map(drop).map_err(refusal)
-    };
-    within(limit, asking).await
+    let finish =
+        async |to| TrustServiceClient::new(to).finish_upgrade(FinishUpgradeRequest {}).await;
+    node_at(data_dir, limit).call(finish).await.map(drop)
 }
 
 /// Returns the voters as one manager names them.
 pub async fn draft(data_dir: &Path, limit: Duration) -> Result<Draft> {
-    let cluster = describe_cluster(data_dir, limit).await?;
+    let cluster = node_at(data_dir, limit).cluster().await?;
     ensure!(
         !cluster.cluster_id.is_empty(),
         "cannot draft a roster, because no cluster is formed yet: see `status` for what is \
@@ -79,10 +77,8 @@ pub async fn check_date(data_dir: &Path, roster: &Roster, limit: Duration) -> Re
 /// Gives all managers a roster.
 pub async fn set(data_dir: &Path, roster: &Roster, limit: Duration) -> Result<()> {
     let request = SetRosterRequest { roster: roster.as_bytes().into() };
-    let asking = async {
-        connect_trust(data_dir).await?.set_roster(request).await.map(drop).map_err(refusal)
-    };
-    within(limit, asking).await
+    let set = async |to| TrustServiceClient::new(to).set_roster(request).await;
+    node_at(data_dir, limit).call(set).await.map(drop)
 }
 
 /// Drafts, signs and sets a roster. Several managers must all be voters, and agree. Each answer may
@@ -127,9 +123,6 @@ async fn repeat<T>(began: Instant, wait: Duration, work: impl AsyncFn() -> Resul
 }
 
 async fn ask(data_dir: &Path, limit: Duration) -> Result<RosterDraft> {
-    let asking = async {
-        let answer = connect_trust(data_dir).await?.draft_roster(DraftRosterRequest {}).await;
-        Ok(answer.map_err(refusal)?.into_inner())
-    };
-    within(limit, asking).await
+    let draft = async |to| TrustServiceClient::new(to).draft_roster(DraftRosterRequest {}).await;
+    node_at(data_dir, limit).call(draft).await
 }

@@ -12,7 +12,7 @@ use raft_core::offline::identity::identity;
 use raft_core::offline::log::verify_log;
 use raft_core_ops::admin::query::ANSWER_TIMEOUT;
 
-use crate::operator::query::describe_manager;
+use crate::operator::query::node_at;
 
 /// State of a manager that is ready, and so has a leader.
 const SERVING: &str = "serving";
@@ -29,7 +29,7 @@ pub async fn describe(data_dir: &Path) -> Result<Option<String>> {
     }
     let (state, last) = if found.in_use {
         // Its log is locked. Before 0.1.2, a manager tells only the committed index, with term 0.
-        let status = describe_manager(data_dir, ANSWER_TIMEOUT).await?;
+        let status = node_at(data_dir, ANSWER_TIMEOUT).status().await?;
         let state = if status.checks.iter().all(|it| it.is_met) { SERVING } else { "running" };
         let index = status.last_log_index.max(status.committed_index);
         (state, Position { term: status.last_log_term, index })

@@ -2,49 +2,48 @@
 
 use std::sync::Arc;
 
-use tokio_util::sync::CancellationToken;
+use raft_core_ops::life::ADMIN_SOCKET;
+use raft_core_ops::life::start;
+use telegraph_proto::admin::trust_service_server::TrustServiceServer;
+use tonic::service::Routes;
 
-use crate::admin::service::AdminHandle;
-use crate::admin::socket;
+use crate::admin::accounts::{Admin, Administration};
 use crate::config::ManagerConfig;
 use crate::edge::state::Edge;
-use crate::server::tasks::Tasks;
 use crate::storage::compaction::Compactor;
+use crate::storage::data_dir::KEY_LOG_HEAD;
 use crate::storage::verification;
 
 const LOG: &str = "telegraph_manager::server";
 
-/// Starts verification and compaction of the view, and the socket for the owner.
-pub(super) fn start(
-    config: &ManagerConfig,
-    edge: &Edge,
-    admin: AdminHandle,
-    tasks: &Tasks,
-    stop: &CancellationToken,
-) {
-    let compactor = Compactor::new(
-        &config.node,
-        edge.api.reader.clone(),
-        Arc::clone(&edge.metrics),
-        stop.clone(),
-    );
-    tasks.spawn_fallible("verification", verification::run(edge.api.reader.clone(), stop.clone()));
-    let errors = edge.api.node.task_errors();
-    tasks.spawn("compaction", compactor.clone().run(errors.clone()));
-    admin.attach(edge.clone(), compactor, config.node.data_dir.clone());
-    match socket::listen(&config.node.data_dir) {
-        Ok(listener) => {
-            let serving = socket::serve(listener, admin, errors.clone(), stop.clone());
-            tasks.spawn_finite("administration", serving);
-        }
-        // Some file systems have no sockets.
-        Err(error) => {
-            errors.fail("admin-socket", format!("failed to open it: {error}"));
-            tracing::warn!(
-                target: LOG, %error,
-                "failed to open the admin socket; admin commands are unavailable, so check that \
-                 the data directory's file system supports Unix sockets"
-            )
-        }
+/// Starts verification and compaction of the view, and the socket for the owner. Returns the
+/// services of that socket, which keep the admin service connected with this manager.
+pub(super) fn start(config: &ManagerConfig, edge: &Edge, admin: &Admin) -> Routes {
+    let (tasks, reader, errors) = (&edge.life.tasks, &edge.api.reader, edge.api.node.task_errors());
+    let metrics = Arc::clone(&edge.metrics);
+    let compactor = Compactor::new(&config.node, reader.clone(), metrics, tasks.stop.clone());
+    tasks.supervise("verification", true, verification::run(reader.clone(), tasks.stop.clone()));
+    tasks.spawn_vital("compaction", compactor.clone().run(errors.clone()));
+
+    let served = Arc::new(Administration { edge: edge.clone(), compactor });
+    let services = admin.for_owner_of(&served).add_service(TrustServiceServer::from_arc(served));
+    // Some file systems have no sockets.
+    if let Err(error) = start::finish(&edge.life, services.clone()) {
+        errors.fail(ADMIN_SOCKET, format!("failed to open it: {error}"));
+        tracing::warn!(
+            target: LOG, %error,
+            "failed to open the admin socket; admin commands are unavailable, so check that \
+             the data directory's file system supports Unix sockets"
+        );
     }
+    services
+}
+
+/// Fills and signs the key log.
+pub(super) async fn keep_key_log(edge: Edge) -> Result<(), tokio::task::JoinError> {
+    let (api, stop) = (&edge.api, &edge.life.tasks.stop);
+    let path = edge.life.data_dir.join(KEY_LOG_HEAD);
+    let signing = api.notary.run(api.node.clone(), api.reader.clone(), path, stop.clone());
+    let filling = async { Ok(stop.run_until_cancelled(api.resume_filling()).await) };
+    tokio::try_join!(Box::pin(signing), Box::pin(filling)).map(drop)
 }

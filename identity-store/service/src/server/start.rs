@@ -2,26 +2,26 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use identity_store::{Command, IdentityReader, IdentityStore};
-use raft_core::metric::TaskErrors;
-use raft_core::offline::rejoin;
 use raft_core::{Node, NodeBuilder};
-use raft_core_discovery::Responder;
+use raft_core_discovery::{DiscoveryError, DiscoveryReply, Responder};
 use raft_core_net::listen;
-use raft_core_ops::backup::plan::BackupPlan;
+use raft_core_ops::backup::plan::{BackupPlan, WrongPlan};
+use raft_core_ops::life::start;
 use tokio::net::TcpListener;
+use tokio::sync::Mutex;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::admin::service::AdminHandle;
-use crate::admin::socket;
+use crate::admin::accounts::Admin;
 use crate::api::passwords::PasswordHasher;
-use crate::config::ManagerConfig;
 use crate::config::exposure::Exposure;
 use crate::config::program::PROGRAM;
+use crate::config::{ConfigError, ManagerConfig};
 use crate::server::error::ManagerError;
-use crate::server::formation::discovery_reply;
+use crate::server::hooks::HOOKS;
 use crate::storage::data_dir;
 
 const LOG: &str = "telegraph_manager::server::start";
@@ -50,28 +50,39 @@ pub(super) async fn mending_view<T, F: Future<Output = Result<T, ManagerError>>>
     }
 }
 
-pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerError> {
+pub(super) async fn prepare(
+    config: &ManagerConfig,
+    admin: &Admin,
+) -> Result<Prepared, ManagerError> {
     let (node, cost, threads) = (config.node.clone(), config.bcrypt_cost, config.password_threads);
-    // A manager that is starting does not hold the lock of the directory yet, and keeps its socket.
-    let is_alone = socket::connect(&node.data_dir).await.is_err();
+    start::prepare(&HOOKS, &node).await.map_err(internal)?;
+    let builder = NodeBuilder::from(node.clone());
+    let lineage =
+        tokio::task::spawn_blocking(move || builder.prepare()).await.map_err(internal)??;
+    let started = CancellationToken::new();
+    start::announce(admin, &node, started.clone()).await;
+    let starting = started.drop_guard();
     let prepared = tokio::task::spawn_blocking(move || {
-        let directory = &node.data_dir;
-        if rejoin::is_interrupted(directory) {
-            data_dir::set_aside(directory).map_err(internal)?;
-        }
-        let lineage = *NodeBuilder::from(node.clone()).prepare()?.as_bytes();
-        data_dir::forget_removal(directory);
-        let started = CancellationToken::new();
-        if is_alone && let Ok(listener) = socket::listen(directory) {
-            let errors = TaskErrors::default();
-            tokio::spawn(socket::serve(listener, AdminHandle::default(), errors, started.clone()));
-        }
-        let starting = started.drop_guard();
+        let (directory, lineage) = (&node.data_dir, *lineage.as_bytes());
         let (store, reader) = IdentityStore::open_lazily(&directory.join(data_dir::VIEW), lineage)?;
         let passwords = PasswordHasher::new(cost, threads).map_err(internal)?;
         Ok(Prepared { store: store.ticking(TICK_INTERVAL), reader, passwords, _starting: starting })
     });
     prepared.await.map_err(internal)?
+}
+
+pub(super) fn backups(
+    config: &ManagerConfig,
+    exposure: &Exposure,
+) -> Result<BackupPlan, ConfigError> {
+    BackupPlan::new(
+        config.backups.clone(),
+        exposure.uploads.clone(),
+        &exposure.backup_recipients,
+        exposure.backup_log_every,
+    )
+    .and_then(BackupPlan::with_credentials)
+    .map_err(|WrongPlan { flag, why }| ConfigError { field: flag, why })
 }
 
 /// Returns the settings of the manager's node.
@@ -111,6 +122,24 @@ pub(super) async fn bind_discovery(
             Ok(None)
         }
         bound => bound.map(Some).map_err(|source| ManagerError::Bind { purpose, address, source }),
+    }
+}
+
+/// Returns the answer to discovery requests: the port for clients, and the cluster.
+fn discovery_reply(rest_addr: SocketAddr, node: &Node) -> Result<DiscoveryReply, DiscoveryError> {
+    DiscoveryReply::new(rest_addr.port(), &node.lineage_id().to_string())
+}
+
+/// Announces the cluster that the node has formed or joined.
+pub(super) async fn announce(
+    node: Node,
+    responder: Arc<Mutex<Option<Responder>>>,
+    rest_addr: SocketAddr,
+) {
+    if let Some(responder) = &*responder.lock().await
+        && let Ok(reply) = discovery_reply(rest_addr, &node)
+    {
+        responder.announce(reply);
     }
 }
 

@@ -13,7 +13,6 @@ use std::path::Path;
 use identity_store::{IdentityStore, StoreError};
 use raft_core::offline::error::OfflineError;
 use raft_core::offline::rejoin;
-pub(crate) use raft_core_ops::admin::socket::{forget_removal, note_removal};
 pub use raft_core_ops::backup::request::note_backup;
 pub(crate) use raft_core_ops::backup::request::noted_backup;
 

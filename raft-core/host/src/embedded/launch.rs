@@ -1,20 +1,29 @@
-//! Checks the settings of a node, and starts it with all guards.
+//! Checks the settings of a node, starts it with all guards, and stops it.
 
-use anyhow::{Context as _, bail};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow};
 use clap::ArgMatches;
-use raft_core::error::StartError;
-use raft_core::offline::rejoin;
+use futures_util::FutureExt as _;
+use raft_core::error::{StartError, StopReason};
 use raft_core::{Config, Node, NodeBuilder};
-use raft_core_ops::admin::log_filter::NOT_OURS;
-use raft_core_ops::admin::socket;
 use raft_core_ops::backup::plan::BackupPlan;
+use raft_core_ops::life::End;
+use raft_core_ops::life::service::Admin;
+use raft_core_ops::life::start;
 use raft_core_ops::program::Program;
+use tokio::sync::OnceCell;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use tonic::service::Routes;
 
-use crate::embedded::admin::{Admin, SetLogFilter};
-use crate::embedded::error::{WrongSettings, require};
+use crate::embedded::admin::Additions;
+use crate::embedded::error::{Replaced, WrongSettings, require};
 use crate::embedded::flags::{ClusterFlags, ServeFlags};
+use crate::embedded::hooks::HOOKS;
 use crate::embedded::inspection::Inspector;
-use crate::embedded::life::{Life, set_aside};
+use crate::embedded::key_limits;
 use crate::embedded::replica::Replica;
 use crate::embedded::switches::{
     KEEP_LOG_BYTES, KEEP_REPLY_BYTES, NEVER_VOTES, NO_FENCE, WAIT_FOR_RESTORE,
@@ -22,7 +31,6 @@ use crate::embedded::switches::{
 
 /// Settings that are known to fit together.
 pub(crate) struct Launch<'a> {
-    pub(crate) set_log_filter: SetLogFilter,
     config: Config,
     program: Program,
     cluster: &'a ClusterFlags,
@@ -36,6 +44,13 @@ pub(crate) struct Started<T> {
     pub(crate) inspector: Inspector,
     /// What the program needs to serve its callers.
     pub(crate) own: T,
+}
+
+/// Dropping it ends the tasks, and the node halts with its last handle.
+pub(crate) struct Launched {
+    pub(crate) replica: Arc<Replica>,
+    stop_wait: Duration,
+    has_lingered: OnceCell<()>,
 }
 
 impl<'a> Launch<'a> {
@@ -54,38 +69,35 @@ impl<'a> Launch<'a> {
         let has_voter = !(cluster.dev && NEVER_VOTES.is_on(switches));
         require(has_voter, "--dev runs a single node, so leave out --never-votes")?;
 
-        Ok(Launch {
-            config,
-            set_log_filter: |_| bail!(NOT_OURS),
-            program,
-            cluster,
-            switches,
-            backups,
-        })
+        Ok(Launch { config, program, cluster, switches, backups })
     }
 
     pub(crate) async fn start<T, F: Future<Output = Result<Started<T>, StartError>>>(
         &self,
         start: impl FnOnce(NodeBuilder) -> F,
-    ) -> anyhow::Result<(Life, T)> {
-        let data_dir = &self.config.data_dir;
-        if rejoin::is_interrupted(data_dir) {
-            set_aside(data_dir).await?;
-        }
-
-        let admin = Admin::new(self.program, &self.config, self.set_log_filter);
-        let builder = self.builder().services(admin.for_nodes());
+    ) -> anyhow::Result<(Launched, T)> {
+        let &Launch { program, ref config, cluster, .. } = self;
+        start::prepare(&HOOKS, config).await?;
+        let admin = Admin::new(program);
+        let builder = self.builder().services(Routes::new(admin.for_nodes()));
         let Started { node, inspector, own } = start(builder).await?;
 
-        // The node has locked the directory, so no other process loses its socket here.
-        socket::forget_removal(data_dir);
-        let socket = socket::listen(data_dir).context(
+        let replica =
+            Replica::new(node, program, config, self.backups.clone(), cluster.key_flags());
+        let additions = Additions { replica: Arc::clone(&replica), inspector };
+        start::finish(&replica, additions.add_to(admin.for_owner_of(&replica))).context(
             "failed to create the admin socket (--data-dir needs free space and must support \
              sockets)",
         )?;
-        let replica = Replica::new(node, self.program, self.cluster, self.backups.clone());
-        let services = admin.for_owner_of(&replica, inspector);
-        Ok((Life::begin(replica, socket, services, self.cluster.stop_wait), own))
+
+        replica.form_cluster(async {});
+        replica.make_backups(program.name);
+        // This task may have nothing to do, so only its panic counts.
+        let applying = key_limits::apply_flags(Arc::clone(&replica));
+        replica.tasks.spawn("key-limits", applying.then(|()| std::future::pending()));
+
+        let has_lingered = OnceCell::new();
+        Ok((Launched { replica, stop_wait: cluster.stop_wait, has_lingered }, own))
     }
 
     fn builder(&self) -> NodeBuilder {
@@ -103,5 +115,49 @@ impl<'a> Launch<'a> {
             builder = self.backups.wait_for_restore(builder, self.program);
         }
         builder
+    }
+}
+
+impl Launched {
+    /// Goes on while the quorum needs this node, for at most `--stop-wait`. All calls share one
+    /// wait.
+    pub(crate) async fn linger(&self, on_wait: fn()) {
+        let replica = &self.replica;
+        let describe = || replica.describe();
+        let wait = || async {
+            tokio::select! {
+                biased;
+                _ = replica.ended() => {}
+                _ = timeout(self.stop_wait, replica.wait_until_expendable(&describe, on_wait)) => {}
+            }
+        };
+        self.has_lingered.get_or_init(wait).await;
+    }
+
+    /// Stops the node, and returns its failure if it had one. After [`Replaced`], the next start
+    /// joins the cluster again.
+    pub(crate) async fn stop(&self) -> anyhow::Result<()> {
+        let replica = &self.replica;
+        // Neither this stop nor an earlier one may be taken for a failure.
+        let failure = replica.end().filter(|_| !replica.tasks.stop.is_cancelled());
+        let stopped = replica.stop().await;
+
+        match failure {
+            None => Ok(stopped?),
+            Some(End::Stopped(StopReason::Removed)) if replica.node.is_replaced() => {
+                let data_dir = replica.data_dir.clone();
+                spawn_blocking(move || (HOOKS.set_aside)(&data_dir)).await??;
+                Err(Replaced.into())
+            }
+            Some(End::Stopped(reason)) => Err(reason.into()),
+            Some(End::Refused(error)) => Err(error.into()),
+            Some(End::Failed(why)) => Err(anyhow!("the node must be restarted: {why}")),
+        }
+    }
+}
+
+impl Drop for Launched {
+    fn drop(&mut self) {
+        self.replica.tasks.cancel();
     }
 }

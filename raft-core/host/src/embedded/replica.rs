@@ -1,50 +1,59 @@
-//! The running node, and how far its stop has come.
+//! The running node, with what a service adds to its status.
 
-use std::path::PathBuf;
+use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use raft_core::Node;
 use raft_core::membership::Role;
+use raft_core::{Config, Node};
 use raft_core_metrics::Page;
-use raft_core_ops::admin::{observations, status};
+use raft_core_ops::admin::observations;
 use raft_core_ops::backup::plan::BackupPlan;
 use raft_core_ops::backup::request::noted_backup;
+use raft_core_ops::life::Life;
+use raft_core_ops::life::service::Served;
 use raft_core_ops::program::Program;
 use telegraph_proto::admin::{Check, KeyFlags, ManagerStatus};
-use tokio_util::sync::CancellationToken;
 
-use crate::embedded::flags::ClusterFlags;
+use crate::embedded::hooks::HOOKS;
+
+/// Time in which a quorum should answer, also across an election.
+pub(super) const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct Replica {
-    pub(crate) node: Node,
-    pub(crate) program: Program,
-    pub(crate) data_dir: PathBuf,
-    pub(crate) backups: BackupPlan,
+    life: Arc<Life>,
     /// The limits of idempotency keys that this node's flags ask for.
     pub(crate) key_flags: Option<KeyFlags>,
-    /// Tells the others that this node stops as soon as they can do without it.
-    pub(crate) stop_requested: AtomicBool,
-    /// Cancelled once callers should use another node.
-    pub(crate) stopping: CancellationToken,
+}
+
+impl Deref for Replica {
+    type Target = Arc<Life>;
+
+    fn deref(&self) -> &Arc<Life> {
+        &self.life
+    }
+}
+
+impl Served for Replica {
+    fn life(&self) -> &Arc<Life> {
+        &self.life
+    }
+
+    fn describe(&self) -> ManagerStatus {
+        Replica::describe(self)
+    }
 }
 
 impl Replica {
     pub(crate) fn new(
         node: Node,
         program: Program,
-        flags: &ClusterFlags,
+        config: &Config,
         backups: BackupPlan,
+        key_flags: Option<KeyFlags>,
     ) -> Arc<Replica> {
-        Arc::new(Replica {
-            node,
-            program,
-            data_dir: flags.node.data.path(),
-            backups,
-            key_flags: flags.key_flags(),
-            stop_requested: false.into(),
-            stopping: CancellationToken::new(),
-        })
+        let life = Life::new(node, program, &HOOKS, config, backups, QUORUM_TIMEOUT);
+        Arc::new(Replica { life, key_flags })
     }
 
     /// Returns the metrics of the node and its backups, followed by the program's own.
@@ -61,16 +70,10 @@ impl Replica {
     }
 
     pub(crate) fn describe(&self) -> ManagerStatus {
-        let stop_requested = self.stop_requested.load(Ordering::Relaxed);
-        let mut observations = observations::of(&self.node, self.program);
-        observations.extend(self.unfinished_upgrade());
-        observations.extend(self.other_key_limits());
-        observations.extend(self.backups.observations(&self.node));
-        ManagerStatus {
-            observations,
-            key_flags: self.key_flags,
-            ..status::describe(&self.node, self.checks(), stop_requested)
-        }
+        let mut status = self.life.describe();
+        status.observations.extend(self.unfinished_upgrade());
+        status.observations.extend(self.other_key_limits());
+        ManagerStatus { key_flags: self.key_flags, ..status }
     }
 
     /// Fails with the reason while a restored cluster takes no writes.
@@ -113,10 +116,6 @@ impl Replica {
         );
         let check = Check { name: "upgrade".into(), is_met: false, detail };
         (knows && !self.node.is_upgrade_finished()).then_some(check)
-    }
-
-    fn checks(&self) -> [Check; 4] {
-        status::checks(&self.node, self.stopping.is_cancelled(), |_| None)
     }
 }
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::embedded::error::Error;
-use crate::embedded::life::Life;
+use crate::embedded::launch::Launched;
 
 /// A node that forms or joins its cluster, makes its backups and answers the operator. Cheap to
 /// clone. All that ends when the last clone is dropped, so keep one until [`stop`](Running::stop).
@@ -12,7 +12,7 @@ use crate::embedded::life::Life;
 #[must_use = "the node's tasks end when this is dropped"]
 pub struct Running<N> {
     pub(super) node: N,
-    pub(super) life: Arc<Life>,
+    pub(super) life: Arc<Launched>,
 }
 
 impl<N> Running<N> {
@@ -33,7 +33,10 @@ impl<N> Running<N> {
     pub fn until<S: Future>(&self, signal: S) -> impl Future<Output = ()> + use<N, S> {
         let life = Arc::clone(&self.life);
         async move {
-            life.ended.run_until_cancelled(signal).await;
+            tokio::select! {
+                _ = life.replica.ended() => {}
+                _ = signal => {}
+            }
             life.linger(report_delay).await;
             life.replica.stopping.cancel();
         }

@@ -35,7 +35,8 @@ impl LocalNode {
             let answer = call(channel(&self.data_dir, self.program).await?).await;
             answer.map(Response::into_inner).map_err(|status| refusal(self.program, &status))
         };
-        within(self.program, self.limit, Box::pin(calling)).await
+        let silent = NotServing::Silent { noun: self.program.noun, limit: self.limit };
+        timeout(self.limit, Box::pin(calling)).await.map_err(|_| silent)?
     }
 
     /// Returns the state of this node.
@@ -68,14 +69,6 @@ pub enum NotServing {
 /// Returns `true` if a command has failed because no node has answered it.
 pub fn is_unreachable(error: &anyhow::Error) -> bool {
     error.is::<AdminError>() || error.is::<NotServing>()
-}
-
-pub async fn within<T>(
-    Program { noun, .. }: Program,
-    limit: Duration,
-    asking: impl Future<Output = anyhow::Result<T>>,
-) -> anyhow::Result<T> {
-    timeout(limit, asking).await.map_err(|_| NotServing::Silent { noun, limit })?
 }
 
 /// Converts the answer of a node that did not do what it was asked for.

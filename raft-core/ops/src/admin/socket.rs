@@ -5,10 +5,10 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use futures_util::stream::unfold;
 use hyper_util::rt::TokioIo;
 use raft_core_net::{accept_with, connect_local, listen_local};
 use tokio::net::UnixListener;
-use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::transport::{Channel, Endpoint, Error, Server};
@@ -90,23 +90,12 @@ pub async fn serve(
     services: Routes,
     stop: CancellationToken,
 ) -> Result<(), Error> {
-    // One connection at a time waits to be taken, which a command does at once.
-    let (sender, accepted) = tokio::sync::mpsc::channel(1);
-    let accepting = async {
-        loop {
-            let (stream, _) = accept_with(|| listener.accept()).await;
-            if sender.send(Ok::<_, io::Error>(stream)).await.is_err() {
-                return;
-            }
-        }
-    };
+    let accepted = unfold(listener, |listener| async move {
+        let (stream, _) = accept_with(|| listener.accept()).await;
+        Some((Ok::<_, io::Error>(stream), listener))
+    });
     let server = Server::builder().add_routes(services);
-    let serving =
-        server.serve_with_incoming_shutdown(ReceiverStream::new(accepted), stop.cancelled());
-    tokio::select! {
-        () = accepting => Ok(()),
-        ended = serving => ended,
-    }
+    server.serve_with_incoming_shutdown(accepted, stop.cancelled()).await
 }
 
 /// Leaves word for commands that find no node. If that fails, they only say less.

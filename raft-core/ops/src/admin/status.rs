@@ -28,28 +28,7 @@ pub const AWAITS_VOTE: &str = "ready";
 /// Returns the whole status of this node.
 pub type Describe<'a> = &'a (dyn Fn() -> ManagerStatus + Sync);
 
-/// Returns the conditions under which a node is ready, and whether they are met. Other nodes
-/// compare their names. `advise` returns the remedy for a refusal by another member.
-pub fn checks(
-    node: &Node,
-    is_stopping: bool,
-    advise: fn(&str) -> Option<&'static str>,
-) -> [Check; 4] {
-    let check = |name: &str, is_met, detail| Check { name: name.into(), is_met, detail };
-    let [mut running, mut member, leader, mut applied] = node.readiness().map_conditions(check);
-
-    // Only the program knows of its stop and its flags.
-    running.is_met &= !is_stopping;
-    if let Some(advice) = node.refusals().into_iter().next().and_then(|(_, why)| advise(&why)) {
-        member.detail = format!("{}. {advice}", member.detail);
-    }
-    if node.is_fenced() {
-        applied.detail += ". --no-fence overrides the fence";
-    }
-    [running, member, leader, applied]
-}
-
-/// Returns what keeps callers from a node that passes its [`checks`]. Only `/readyz` waits for it.
+/// Returns what keeps callers from a node that passes its checks. Only `/readyz` waits for it.
 pub fn wait_after_start(node: &Node, program: Program) -> Option<Check> {
     let readiness = node.readiness();
     if let Some(hold) = hold(node, program) {

@@ -137,9 +137,6 @@ impl BackupPlan {
         name: &str,
         report: impl Fn(Notice<'_>) + Clone + Send + Sync + 'static,
     ) {
-        if self.is_empty() {
-            return;
-        }
         let mut threads = Vec::new();
         let mut tasks = JoinSet::new();
         // Hashing, TLS and a hanging disk must delay neither consensus nor another of these tasks.

@@ -178,7 +178,7 @@ async fn take_snapshot(node: Channel) -> Result<(TakeSnapshotReply, Option<Strin
     let mut backups = BackupServiceClient::new(node.clone());
     match backups.begin_backup(TakeSnapshotRequest {}).await.map(tonic::Response::into_inner) {
         Ok(begun) => Ok((begun.snapshot.unwrap_or_default(), Some(begun.id))),
-        // The node is older, or has no audit log.
+        // The node is older.
         Err(status) if status.code() == Code::Unimplemented => {
             let taken = AdminServiceClient::new(node).take_snapshot(TakeSnapshotRequest {}).await?;
             Ok((taken.into_inner(), None))

@@ -28,7 +28,7 @@ pub async fn send(
     program: Program,
     request: ReadBackupRequest,
     timeout: Duration,
-    audit_id: Option<String>,
+    audit_id: String,
 ) -> Result<Chunks, Status> {
     let backup = if request.wants_image {
         Box::pin(node.begin_fresh_backup(timeout)).await
@@ -41,6 +41,7 @@ pub async fn send(
     let unconfirmed = backup.unconfirmed().filter(|why| !matches!(why, ReadError::Fenced));
     let warning = unconfirmed.map(|_| without_leader(program));
     let estimated_bytes = backup.estimated_bytes();
+    let audit_id = Some(audit_id);
     let first = BackupChunk { data: Vec::new(), estimated_bytes, warning, audit_id, why_no_image };
     // One chunk is prepared while the last is sent.
     let (chunks, outbox) = mpsc::channel(1);

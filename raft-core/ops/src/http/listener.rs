@@ -30,6 +30,11 @@ use tower::Service;
 
 use crate::http::connection::{Connection, Purpose};
 use crate::http::system::limit_unacknowledged;
+use crate::tasks;
+
+/// Maximum time for requests in progress at a stop: a consensus deadline and a password check. It
+/// does not grow with distance, because a supervisor waits no longer; clients ask elsewhere.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time limit for a TLS handshake: two round trips of 2 s, and a packet that is sent again.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -141,10 +146,16 @@ impl Listener {
         self.tls.send_replace(Some(Arc::new(tls).into()));
     }
 
-    /// Stops accepting connections. Existing ones end as soon as their current requests are
-    /// answered.
-    pub fn close(&self) {
+    /// Stops accepting connections, and waits until the requests in progress are answered. Returns
+    /// `false` if some take too long, and are cut off.
+    pub async fn drain(&self) -> bool {
         self.closing.cancel();
+        self.tracker.close();
+        let is_drained = timeout(DRAIN_TIMEOUT, self.tracker.wait()).await.is_ok();
+        self.abort();
+        // This only lets their memory be released.
+        let _ = timeout(tasks::STOP_TIMEOUT, self.tracker.wait()).await;
+        is_drained
     }
 
     /// Closes all connections immediately.

@@ -1,0 +1,106 @@
+//! What `raft-core-ops` needs to run a hosted or embedded node, which is mostly its log lines.
+
+use std::path::Path;
+use std::time::Duration;
+
+use raft_core::offline::error::OfflineError;
+use raft_core::offline::rejoin;
+use raft_core_ops::backup::schedule::Notice;
+use raft_core_ops::life::act::{Act, BEGUN};
+use raft_core_ops::life::{Event, Hooks};
+use tonic::Status;
+
+use crate::embedded::particulars::MACHINE_FILES;
+
+/// Target of log lines, as in earlier releases.
+const TARGET: &str = "raft_core_host::server";
+
+/// Target of the lines about an operator's acts.
+pub(crate) const ADMIN_TARGET: &str = "raft_core_host::admin";
+
+/// Maximum time for the node to stop, in which tables flush their write buffer.
+const STOP_TIMEOUT: Duration = Duration::from_mins(2);
+
+pub(super) const HOOKS: Hooks =
+    Hooks { stop_timeout: STOP_TIMEOUT, advise: |_| None, set_aside, record, log };
+
+fn set_aside(data_dir: &Path) -> Result<(), OfflineError> {
+    let kept = rejoin::set_aside(data_dir, &MACHINE_FILES)?;
+    tracing::warn!(
+        target: TARGET,
+        kept = %kept.display(),
+        "this node was replaced, and joins again without its old data; no action is \
+         needed, and the field `kept` names the directory with the old files"
+    );
+    Ok(())
+}
+
+fn record(act: &Act, _: &Path, outcome: &str) -> Result<(), Status> {
+    let Act { act: command, subject, .. } = act;
+    if outcome == BEGUN && (command.starts_with("member") || *command == "transfer") {
+        tracing::info!(target: ADMIN_TARGET, command, subject, "an operator requests a change");
+    }
+    Ok(())
+}
+
+fn log(event: Event<'_>) {
+    match event {
+        Event::Backup(notice) => log_backup(notice),
+        Event::SocketFailed(error) => tracing::error!(
+            target: TARGET,
+            %error,
+            "the admin socket has failed; restart the node to use local admin commands \
+             again"
+        ),
+        Event::CertificateFailed(error) => tracing::error!(
+            target: TARGET,
+            %error,
+            "failed to renew the HTTPS certificate; still using the old one, so check the TLS \
+             files"
+        ),
+        // The program ends with that error.
+        Event::Refused(_) => {}
+        Event::TasksOutlastStop => tracing::warn!(
+            target: TARGET,
+            "stopping the node although a task or an operator's command has not ended"
+        ),
+    }
+}
+
+fn log_backup(notice: Notice<'_>) {
+    match notice {
+        Notice::TaskFailed { task, error } => {
+            tracing::error!(target: TARGET, task, error, "backups have a problem; see `status`");
+        }
+        Notice::Made { path, last } => {
+            tracing::info!(target: TARGET, ?path, %last, "made a backup")
+        }
+        Notice::NoImage { why } => tracing::warn!(
+            target: TARGET,
+            why,
+            "this backup has the last snapshot and the log, which a restore applies again"
+        ),
+        Notice::Failed { directory, error } => {
+            tracing::error!(
+                target: TARGET,
+                ?directory,
+                error,
+                "failed to make a backup; retrying every minute. If this repeats, check the \
+                 directory's permissions and free space"
+            );
+        }
+        Notice::UploadFailed { url, error } => tracing::error!(
+            target: TARGET,
+            ?url,
+            error,
+            "uploads of backups fail, and are retried. Check the store and the AWS variables"
+        ),
+        Notice::Ignored { path, why } => tracing::warn!(
+            target: TARGET,
+            ?path,
+            why,
+            "the backup schedule neither counts nor deletes this file. If it is of another \
+             cluster, as after a restore, it may be intact; otherwise do not rely on it"
+        ),
+    }
+}

@@ -1,0 +1,271 @@
+//! One life of a node, from its start to its stop. Manager, host and embedders all run theirs here.
+//!
+//! `start.rs` prepares the data directory and opens the socket. [`Life`] then runs the tasks that
+//! every node has, and stops the node. `service.rs` answers the operator, and `act.rs` records what
+//! the operator does.
+
+pub mod act;
+pub mod service;
+pub mod start;
+mod system;
+
+use std::future::pending;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use raft_core::error::{BootstrapError, StopReason};
+use raft_core::offline::error::OfflineError;
+use raft_core::{Config, Node, Tls};
+use rustls::ServerConfig;
+use telegraph_proto::admin::{Check, ManagerStatus};
+use tokio::net::UnixListener;
+use tokio::sync::SetOnce;
+use tokio::task::coop::unconstrained;
+use tokio_util::sync::CancellationToken;
+use tonic::Request;
+use tonic::service::Routes;
+use tonic::transport::server::UdsConnectInfo;
+
+use crate::admin::rivals::Neighbourhood;
+use crate::admin::status::{self, Describe};
+use crate::admin::{departure, observations, socket};
+use crate::backup::plan::BackupPlan;
+use crate::backup::schedule::Notice;
+use crate::certs::tls::TlsError;
+use crate::http::listener::Listener;
+use crate::life::act::{Act, Record, Recorded};
+use crate::program::Program;
+use crate::tasks::Tasks;
+
+/// Name of the task that serves the socket.
+pub const ADMIN_SOCKET: &str = "admin-socket";
+
+/// What differs between the nodes of the programs.
+#[derive(Debug)]
+pub struct Hooks {
+    /// Maximum time for the node to stop.
+    pub stop_timeout: Duration,
+    /// Returns the remedy for a refusal by another member.
+    pub advise: fn(&str) -> Option<&'static str>,
+    /// Moves the files of a node that was replaced out of the way. Blocks.
+    pub set_aside: fn(&Path) -> Result<(), OfflineError>,
+    pub record: Record,
+    pub log: fn(Event<'_>),
+}
+
+/// Something that a program logs, under a target of its own.
+#[derive(Debug)]
+pub enum Event<'a> {
+    Backup(Notice<'a>),
+    SocketFailed(&'a str),
+    CertificateFailed(&'a TlsError),
+    /// The node has no place in its cluster.
+    Refused(&'a BootstrapError),
+    TasksOutlastStop,
+}
+
+/// The reason why a node cannot go on.
+#[derive(Debug)]
+pub enum End {
+    Refused(Arc<BootstrapError>),
+    Stopped(StopReason),
+    /// A vital task has ended.
+    Failed(String),
+}
+
+/// A running node, with its tasks and the progress of its stop.
+#[derive(Debug)]
+pub struct Life {
+    pub node: Node,
+    pub program: Program,
+    pub data_dir: PathBuf,
+    pub backups: BackupPlan,
+    pub tasks: Tasks,
+    /// Cancelled once callers should use another node.
+    pub stopping: CancellationToken,
+    /// Time in which a quorum should answer, also across an election.
+    pub quorum_timeout: Duration,
+    hooks: &'static Hooks,
+    neighbourhood: Neighbourhood,
+    /// Tells the others that this node stops as soon as they can do without it.
+    stop_requested: AtomicBool,
+    refusal: SetOnce<Arc<BootstrapError>>,
+}
+
+impl Life {
+    pub fn new(
+        node: Node,
+        program: Program,
+        hooks: &'static Hooks,
+        config: &Config,
+        backups: BackupPlan,
+        quorum_timeout: Duration,
+    ) -> Arc<Life> {
+        let tasks = Tasks::default();
+        Arc::new(Life {
+            node,
+            program,
+            data_dir: config.data_dir.clone(),
+            backups,
+            stopping: tasks.stopping.clone(),
+            tasks,
+            quorum_timeout,
+            hooks,
+            neighbourhood: Neighbourhood::of(config),
+            stop_requested: AtomicBool::new(false),
+            refusal: SetOnce::new(),
+        })
+    }
+
+    /// Forms or joins the cluster, however long its members take to start, and then runs `formed`.
+    pub fn form_cluster(self: &Arc<Self>, formed: impl Future<Output = ()> + Send + 'static) {
+        let life = Arc::clone(self);
+        let forming = async move {
+            match Box::pin(life.node.bootstrap()).await {
+                Ok(()) => formed.await,
+                // The node reports the reason.
+                Err(BootstrapError::Stopped(_)) => {}
+                Err(error) => {
+                    (life.hooks.log)(Event::Refused(&error));
+                    life.stopping.cancel();
+                    life.refusal.set(Arc::new(error)).expect("a node is formed once");
+                }
+            }
+            pending::<()>().await;
+        };
+        let forming = self.tasks.stop.clone().run_until_cancelled_owned(forming);
+        self.tasks.spawn_vital("formation", forming.map(drop));
+    }
+
+    /// Makes the scheduled backups. The names of plain files begin with `name`.
+    pub fn make_backups(&self, name: &'static str) {
+        let log = self.hooks.log;
+        let report = move |notice: Notice<'_>| log(Event::Backup(notice));
+        if !self.backups.is_empty() {
+            self.tasks.spawn("backups", self.backups.clone().run(self.node.clone(), name, report));
+        }
+    }
+
+    /// Serves the owner's commands at a socket.
+    pub fn serve(&self, listener: UnixListener, services: Routes) {
+        let (errors, log) = (self.node.task_errors().clone(), self.hooks.log);
+        let serving = socket::serve(listener, services, self.tasks.stop.clone());
+        let serving = serving.inspect(move |served| {
+            if let Some(error) = errors.record(ADMIN_SOCKET, "serve the admin socket", served) {
+                log(Event::SocketFailed(&error.to_string()));
+            }
+        });
+        self.tasks.supervise(ADMIN_SOCKET, false, serving);
+    }
+
+    /// Gives the listener for callers the node's certificate, whenever that is renewed.
+    pub fn renew_certificate(
+        &self,
+        https: Listener,
+        configure: fn(&Tls) -> Result<ServerConfig, TlsError>,
+    ) {
+        const TASK: &str = "https-reload";
+        let (errors, log) = (self.node.task_errors().clone(), self.hooks.log);
+        let mut in_force = self.node.watch_tls();
+        self.tasks.spawn(TASK, async move {
+            while in_force.changed().await.is_ok() {
+                let renewed = in_force.borrow_and_update().as_ref().map(configure);
+                let Some(renewed) = renewed else { continue };
+                errors.record(TASK, "renew the HTTPS certificate", &renewed);
+                match renewed {
+                    Ok(tls) => https.replace_certificate(tls),
+                    Err(error) => log(Event::CertificateFailed(&error)),
+                }
+            }
+            // The node has no certificate, or has stopped.
+            pending().await
+        });
+    }
+
+    /// Returns the conditions under which this node is ready, and whether they are met. Other nodes
+    /// compare their names.
+    pub fn checks(&self) -> [Check; 4] {
+        let check = |name: &str, is_met, detail| Check { name: name.into(), is_met, detail };
+        let [mut running, mut member, leader, mut applied] =
+            self.node.readiness().map_conditions(check);
+
+        // Only the program knows of its stop and its flags.
+        running.is_met &= !self.stopping.is_cancelled();
+        if let Some(advice) =
+            self.node.refusals().into_iter().next().and_then(|(_, why)| (self.hooks.advise)(&why))
+        {
+            member.detail = format!("{}. {advice}", member.detail);
+        }
+        if self.node.is_fenced() {
+            applied.detail += ". --no-fence overrides the fence";
+        }
+        [running, member, leader, applied]
+    }
+
+    /// Returns the part of the status that every program has.
+    pub fn describe(&self) -> ManagerStatus {
+        let mut observations = observations::of(&self.node, self.program);
+        observations.extend(self.backups.observations(&self.node));
+
+        let stop_requested = self.stop_requested.load(Ordering::Relaxed);
+        ManagerStatus {
+            observations,
+            ..status::describe(&self.node, self.checks(), stop_requested)
+        }
+    }
+
+    /// Describes the act of a request at the socket.
+    pub fn act<T>(&self, request: &Request<T>, name: &'static str, subject: &str) -> Recorded {
+        let peer = request.extensions().get::<UdsConnectInfo>().and_then(|info| info.peer_cred);
+        let pid = peer.and_then(|peer| peer.pid()?.try_into().ok());
+        let act = Act::new(name, subject.into(), peer.map(|peer| peer.uid()), pid);
+        Recorded { act, data_dir: self.data_dir.clone(), record: self.hooks.record }
+    }
+
+    /// Waits until the node cannot go on.
+    pub async fn ended(&self) -> End {
+        // A task can fail because the node has stopped, so the node's reason comes first.
+        tokio::select! {
+            biased;
+            error = self.refusal.wait() => End::Refused(Arc::clone(error)),
+            reason = self.node.stopped() => End::Stopped(reason),
+            why = self.tasks.end_of(|it| it.is_vital) => End::Failed(why),
+        }
+    }
+
+    /// Returns what [`Life::ended`] would return at once.
+    pub fn end(&self) -> Option<End> {
+        unconstrained(self.ended()).now_or_never()
+    }
+
+    fn was_removed(&self) -> bool {
+        matches!(self.end(), Some(End::Stopped(StopReason::Removed)))
+    }
+
+    /// Announces the stop to the others, and waits while the quorum needs this node. `on_wait` is
+    /// called once, if it has to wait.
+    pub async fn wait_until_expendable(&self, describe: Describe<'_>, on_wait: fn()) {
+        self.stop_requested.store(true, Ordering::Relaxed);
+        Box::pin(departure::wait_until_expendable(&self.node, self.program, describe, on_wait))
+            .await;
+    }
+
+    /// Ends the tasks, and then stops the node, which they need.
+    pub async fn stop(&self) -> Result<(), StopReason> {
+        // Before the socket closes, so that a command always learns of the removal.
+        if self.was_removed() && !self.node.is_replaced() {
+            socket::note_removal(&self.data_dir);
+        }
+        self.stop_tasks().await;
+        self.node.shutdown_within(self.hooks.stop_timeout).await
+    }
+
+    pub async fn stop_tasks(&self) {
+        if !self.tasks.end().await {
+            (self.hooks.log)(Event::TasksOutlastStop);
+        }
+    }
+}
