@@ -23,6 +23,7 @@ use raft_core_ops::certs::tls;
 use raft_core_ops::http::client_threads::ClientThreads;
 use raft_core_ops::http::connection::Purpose;
 use raft_core_ops::http::listener::Listener;
+use raft_core_ops::life::start::Starting;
 use raft_core_ops::life::{End, Life};
 use telegraph_proto::admin::checkpoint_service_server::CheckpointServiceServer;
 use tokio::net::TcpListener;
@@ -112,7 +113,7 @@ impl Manager {
         };
         let operations = operations.transpose()?;
         let admin = raft_core_ops::life::service::Admin::new(PROGRAM);
-        let prepared = prepare(&config, &admin).await?;
+        let prepared = prepare(&config).await?;
         let metrics = Arc::new(Metrics::default());
         let presence = PresenceHandle::new(config.lease, Arc::clone(&metrics));
         let (services, health) = grpc::services(presence.clone());
@@ -144,7 +145,14 @@ impl Manager {
             session_lifetime: config.session_lifetime,
         };
         let life = Life::new(node.clone(), PROGRAM, &HOOKS, &config.node, backups, api.deadline);
-        let listeners = Listeners { clients, rest_addr, client_threads, operations, tls };
+        let listeners = Listeners {
+            clients,
+            rest_addr,
+            client_threads,
+            operations,
+            tls,
+            socket: prepared.starting,
+        };
         let manager =
             Self::serve(&config, api, life, listeners, health, admin, exposure.needs_discovery)
                 .await;
@@ -158,7 +166,7 @@ impl Manager {
         config: &ManagerConfig,
         api: Api,
         life: Arc<Life>,
-        Listeners { clients, rest_addr, client_threads, operations, tls }: Listeners,
+        Listeners { clients, rest_addr, client_threads, operations, tls, socket }: Listeners,
         health: HealthReporter,
         admin: Admin,
         needs_discovery: bool,
@@ -175,7 +183,7 @@ impl Manager {
         );
         let edge = Edge::new(api, Arc::clone(&life), config, discovery_addr, &openapi::document());
         let tasks = &life.tasks;
-        let admin = administration::start(config, &edge, &admin);
+        let admin = administration::start(config, &edge, &admin, socket);
         tasks.supervise("key-log", true, administration::keep_key_log(edge.clone()));
 
         let https = Listener::new(
@@ -341,11 +349,12 @@ impl Manager {
     }
 }
 
-/// Listeners for HTTPS, with their addresses.
+/// What is opened before the node starts, and served afterwards.
 struct Listeners {
     clients: TcpListener,
     rest_addr: SocketAddr,
     client_threads: ClientThreads,
     operations: Option<(TcpListener, SocketAddr)>,
     tls: rustls::ServerConfig,
+    socket: Starting,
 }

@@ -27,6 +27,7 @@ use tokio::task::coop::unconstrained;
 use tokio_util::sync::CancellationToken;
 use tonic::Request;
 use tonic::service::Routes;
+use tonic::transport::Server;
 use tonic::transport::server::UdsConnectInfo;
 
 use crate::admin::rivals::Neighbourhood;
@@ -150,9 +151,11 @@ impl Life {
     }
 
     /// Serves the owner's commands at a socket.
-    pub fn serve(&self, listener: UnixListener, services: Routes) {
+    pub fn serve(&self, listener: Arc<UnixListener>, services: Routes) {
         let (errors, log) = (self.node.task_errors().clone(), self.hooks.log);
-        let serving = socket::serve(listener, services, self.tasks.stop.clone());
+        let (callers, stop) = (socket::connections(listener), self.tasks.stop.clone());
+        let server = Server::builder().add_routes(services);
+        let serving = server.serve_with_incoming_shutdown(callers, stop.cancelled_owned());
         let serving = serving.inspect(move |served| {
             if let Some(error) = errors.record(ADMIN_SOCKET, "serve the admin socket", served) {
                 log(Event::SocketFailed(&error.to_string()));

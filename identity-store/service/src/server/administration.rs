@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use raft_core_ops::life::ADMIN_SOCKET;
-use raft_core_ops::life::start;
+use raft_core_ops::life::start::Starting;
 use telegraph_proto::admin::trust_service_server::TrustServiceServer;
 use tonic::service::Routes;
 
@@ -18,7 +18,12 @@ const LOG: &str = "telegraph_manager::server";
 
 /// Starts verification and compaction of the view, and the socket for the owner. Returns the
 /// services of that socket, which keep the admin service connected with this manager.
-pub(super) fn start(config: &ManagerConfig, edge: &Edge, admin: &Admin) -> Routes {
+pub(super) fn start(
+    config: &ManagerConfig,
+    edge: &Edge,
+    admin: &Admin,
+    socket: Starting,
+) -> Routes {
     let (tasks, reader, errors) = (&edge.life.tasks, &edge.api.reader, edge.api.node.task_errors());
     let metrics = Arc::clone(&edge.metrics);
     let compactor = Compactor::new(&config.node, reader.clone(), metrics, tasks.stop.clone());
@@ -28,7 +33,7 @@ pub(super) fn start(config: &ManagerConfig, edge: &Edge, admin: &Admin) -> Route
     let served = Arc::new(Administration { edge: edge.clone(), compactor });
     let services = admin.for_owner_of(&served).add_service(TrustServiceServer::from_arc(served));
     // Some file systems have no sockets.
-    if let Err(error) = start::finish(&edge.life, services.clone()) {
+    if let Err(error) = socket.finish(&edge.life, services.clone()) {
         errors.fail(ADMIN_SOCKET, format!("failed to open it: {error}"));
         tracing::warn!(
             target: LOG, %error,

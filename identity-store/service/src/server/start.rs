@@ -10,12 +10,10 @@ use raft_core::{Node, NodeBuilder};
 use raft_core_discovery::{DiscoveryError, DiscoveryReply, Responder};
 use raft_core_net::listen;
 use raft_core_ops::backup::plan::{BackupPlan, WrongPlan};
-use raft_core_ops::life::start;
+use raft_core_ops::life::start::Starting;
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
-use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::admin::accounts::Admin;
 use crate::api::passwords::PasswordHasher;
 use crate::config::exposure::Exposure;
 use crate::config::program::PROGRAM;
@@ -34,8 +32,7 @@ pub(super) struct Prepared {
     pub(super) store: IdentityStore,
     pub(super) reader: IdentityReader,
     pub(super) passwords: PasswordHasher,
-    /// While this lives, commands are answered that the manager starts.
-    _starting: DropGuard,
+    pub(super) starting: Starting,
 }
 
 /// Starts once more, with a new view, if replaying the log has met damage in the old one.
@@ -50,23 +47,17 @@ pub(super) async fn mending_view<T, F: Future<Output = Result<T, ManagerError>>>
     }
 }
 
-pub(super) async fn prepare(
-    config: &ManagerConfig,
-    admin: &Admin,
-) -> Result<Prepared, ManagerError> {
+pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerError> {
     let (node, cost, threads) = (config.node.clone(), config.bcrypt_cost, config.password_threads);
-    start::prepare(&HOOKS, &node).await.map_err(internal)?;
-    let builder = NodeBuilder::from(node.clone());
-    let lineage =
-        tokio::task::spawn_blocking(move || builder.prepare()).await.map_err(internal)??;
-    let started = CancellationToken::new();
-    start::announce(admin, &node, started.clone()).await;
-    let starting = started.drop_guard();
+    let starting = Starting::begin(PROGRAM, &HOOKS, &node).await;
+    let starting =
+        starting.map_err(|it| it.downcast().map_or_else(internal, ManagerError::Start))?;
     let prepared = tokio::task::spawn_blocking(move || {
-        let (directory, lineage) = (&node.data_dir, *lineage.as_bytes());
+        let directory = &node.data_dir;
+        let lineage = *NodeBuilder::from(node.clone()).prepare()?.as_bytes();
         let (store, reader) = IdentityStore::open_lazily(&directory.join(data_dir::VIEW), lineage)?;
         let passwords = PasswordHasher::new(cost, threads).map_err(internal)?;
-        Ok(Prepared { store: store.ticking(TICK_INTERVAL), reader, passwords, _starting: starting })
+        Ok(Prepared { store: store.ticking(TICK_INTERVAL), reader, passwords, starting })
     });
     prepared.await.map_err(internal)?
 }

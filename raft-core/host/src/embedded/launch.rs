@@ -11,7 +11,7 @@ use raft_core::{Config, Node, NodeBuilder};
 use raft_core_ops::backup::plan::BackupPlan;
 use raft_core_ops::life::End;
 use raft_core_ops::life::service::Admin;
-use raft_core_ops::life::start;
+use raft_core_ops::life::start::Starting;
 use raft_core_ops::program::Program;
 use tokio::sync::OnceCell;
 use tokio::task::spawn_blocking;
@@ -77,7 +77,7 @@ impl<'a> Launch<'a> {
         start: impl FnOnce(NodeBuilder) -> F,
     ) -> anyhow::Result<(Launched, T)> {
         let &Launch { program, ref config, cluster, .. } = self;
-        start::prepare(&HOOKS, config).await?;
+        let starting = Starting::begin(program, &HOOKS, config).await?;
         let admin = Admin::new(program);
         let builder = self.builder().services(Routes::new(admin.for_nodes()));
         let Started { node, inspector, own } = start(builder).await?;
@@ -85,7 +85,7 @@ impl<'a> Launch<'a> {
         let replica =
             Replica::new(node, program, config, self.backups.clone(), cluster.key_flags());
         let additions = Additions { replica: Arc::clone(&replica), inspector };
-        start::finish(&replica, additions.add_to(admin.for_owner_of(&replica))).context(
+        starting.finish(&replica, additions.add_to(admin.for_owner_of(&replica))).context(
             "failed to create the admin socket (--data-dir needs free space and must support \
              sockets)",
         )?;

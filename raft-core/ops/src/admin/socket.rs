@@ -4,14 +4,13 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use futures_util::stream::unfold;
+use futures_util::stream::{Stream, unfold};
 use hyper_util::rt::TokioIo;
 use raft_core_net::{accept_with, connect_local, listen_local};
-use tokio::net::UnixListener;
-use tokio_util::sync::CancellationToken;
-use tonic::service::Routes;
-use tonic::transport::{Channel, Endpoint, Error, Server};
+use tokio::net::{UnixListener, UnixStream};
+use tonic::transport::{Channel, Endpoint};
 use tower::service_fn;
 
 use crate::program::Program;
@@ -80,22 +79,17 @@ pub async fn channel(data_dir: &Path, program: Program) -> Result<Channel, Admin
 }
 
 /// Listens in the data directory, which this process holds alone.
-pub fn listen(data_dir: &Path) -> io::Result<UnixListener> {
-    listen_local(&data_dir.join(SOCKET))
+pub fn listen(data_dir: &Path) -> io::Result<Arc<UnixListener>> {
+    listen_local(&data_dir.join(SOCKET)).map(Arc::new)
 }
 
-/// Serves the owner's commands until `stop` is cancelled.
-pub async fn serve(
-    listener: UnixListener,
-    services: Routes,
-    stop: CancellationToken,
-) -> Result<(), Error> {
-    let accepted = unfold(listener, |listener| async move {
+pub(crate) fn connections(
+    listener: Arc<UnixListener>,
+) -> impl Stream<Item = io::Result<UnixStream>> {
+    unfold(listener, |listener| async move {
         let (stream, _) = accept_with(|| listener.accept()).await;
-        Some((Ok::<_, io::Error>(stream), listener))
-    });
-    let server = Server::builder().add_routes(services);
-    server.serve_with_incoming_shutdown(accepted, stop.cancelled()).await
+        Some((Ok(stream), listener))
+    })
 }
 
 /// Leaves word for commands that find no node. If that fails, they only say less.

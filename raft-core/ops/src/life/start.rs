@@ -1,44 +1,86 @@
-//! The steps around the start of a node, which may take long.
+//! The start of a node, which may take long. Its socket says so meanwhile.
 
+use std::fs::{self, File};
 use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
 
+use axum::Router;
+use axum::body::Body;
 use raft_core::Config;
+use raft_core::error::StartError;
 use raft_core::offline::rejoin;
-use tokio::task::spawn_blocking;
-use tokio_util::sync::CancellationToken;
+use raft_core_disk::{Disk as _, FileLock, RealDisk};
+use tokio::net::UnixListener;
+use tokio::task::{JoinSet, spawn_blocking};
+use tonic::Status;
 use tonic::service::Routes;
+use tonic::transport::{Error, Server};
 
-use crate::admin::socket;
-use crate::life::service::{Admin, Served};
+use crate::admin::query::NotServing;
+use crate::admin::socket::{self, SOCKET};
 use crate::life::{Hooks, Life};
+use crate::program::Program;
 
-/// Completes an interrupted move of a replaced node's files.
-pub async fn prepare(hooks: &'static Hooks, config: &Config) -> anyhow::Result<()> {
-    let data_dir = config.data_dir.clone();
-    if rejoin::is_interrupted(&data_dir) {
-        spawn_blocking(move || (hooks.set_aside)(&data_dir)).await??;
-    }
-    Ok(())
+/// A start that has not finished. Dropping it gives the directory up.
+#[derive(Debug)]
+pub struct Starting {
+    data_dir: PathBuf,
+    /// Missing if another process has the socket, or if the disk is full.
+    listener: Option<Arc<UnixListener>>,
+    answering: JoinSet<Result<(), Error>>,
+    /// Locks the directory itself, because the node takes its own lock only later. Some file
+    /// systems cannot do that.
+    _claim: io::Result<Option<FileLock>>,
 }
 
-/// Answers commands that the node starts, until `started` is cancelled.
-pub async fn announce<S: Served>(
-    admin: &std::sync::Arc<Admin<S>>,
-    config: &Config,
-    started: CancellationToken,
-) {
-    // A node that is starting does not hold the lock of the directory yet, and keeps its socket.
-    let is_alone =
-        raft_core_net::connect_local(&config.data_dir.join(socket::SOCKET)).await.is_err();
-    if is_alone && let Ok(listener) = socket::listen(&config.data_dir) {
-        tokio::spawn(socket::serve(listener, Routes::new(admin.for_nodes()), started));
+impl Starting {
+    /// Fails with [`StartError::Locked`] if another node is starting in the directory.
+    pub async fn begin(program: Program, hooks: &Hooks, config: &Config) -> anyhow::Result<Self> {
+        let data_dir = config.data_dir.clone();
+        // The node reports wrong settings, and a directory that cannot be made.
+        if config.validate().is_ok() {
+            let _ = RealDisk.create_dir(&data_dir);
+        }
+        let claim = File::open(&data_dir).and_then(FileLock::new);
+        if let Ok(None) = claim {
+            return Err(StartError::Locked { path: data_dir }.into());
+        }
+        if rejoin::is_interrupted(&data_dir) {
+            let (set_aside, data_dir) = (hooks.set_aside, data_dir.clone());
+            spawn_blocking(move || set_aside(&data_dir)).await??;
+        }
+
+        // Sockets are made only under the claim, so none can appear after this look.
+        let is_free = socket::channel(&data_dir, program).await.is_err_and(|it| it.is_absent());
+        let listener = is_free.then(|| socket::listen(&data_dir)).and_then(Result::ok);
+        let mut answering = JoinSet::new();
+        if let Some(listener) = listener.clone() {
+            let status =
+                Status::unavailable(NotServing::Starting { noun: program.noun }.to_string());
+            let all_calls = Router::new().fallback(async move || status.into_http::<Body>());
+            let server = Server::builder().add_routes(all_calls.into());
+            answering.spawn(server.serve_with_incoming(socket::connections(listener)));
+        }
+        Ok(Starting { data_dir, listener, answering, _claim: claim })
+    }
+
+    /// Hands the socket to the started node, without a gap. Fails if no socket can be made.
+    pub fn finish(mut self, life: &Life, services: Routes) -> io::Result<()> {
+        socket::forget_removal(&self.data_dir);
+        self.answering.abort_all();
+        // The node has locked the directory by now, so no other process loses its socket here.
+        let listener = self.listener.take().map_or_else(|| socket::listen(&self.data_dir), Ok)?;
+        life.serve(listener, services);
+        Ok(())
     }
 }
 
-/// Serves the owner's commands in the data directory. Fails if no socket can be made there.
-pub fn finish(life: &Life, services: Routes) -> io::Result<()> {
-    // The node has locked the directory, so no other process loses its socket here.
-    socket::forget_removal(&life.data_dir);
-    life.serve(socket::listen(&life.data_dir)?, services);
-    Ok(())
+impl Drop for Starting {
+    fn drop(&mut self) {
+        // A failed start must not keep `restore` from a directory that was empty.
+        if self.listener.is_some() {
+            let _ = fs::remove_file(self.data_dir.join(SOCKET));
+        }
+    }
 }
