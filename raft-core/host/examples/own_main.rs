@@ -1,7 +1,7 @@
 //! The smallest program that keeps its own `main`, and has all of the operator's commands. Each
 //! start of a node is counted. Try `serve --dev`, and beside it `cluster status` and `cluster log`.
 
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program reports to its user")]
+#![expect(clippy::print_stdout, reason = "a program reports to its user")]
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -46,7 +46,7 @@ async fn serve(operator: &Operator, settings: Settings, step: u64) -> Result<Exi
     tokio::spawn(async move {
         match node.propose(&step, Duration::from_mins(5)).await {
             Ok(total) => println!("the tally is {}", total.value),
-            Err(error) => eprintln!("this start may not have been counted: {error}"),
+            Err(error) => tracing::warn!("this start may not have been counted: {error}"),
         }
     });
 
@@ -57,13 +57,14 @@ async fn serve(operator: &Operator, settings: Settings, step: u64) -> Result<Exi
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
+    tracing_subscriber::fmt().with_writer(std::io::stderr).log_internal_errors(false).init();
     let operator = Operator::new("tally").invoked_as("own_main cluster").with_protocol::<Tally>();
     let operator = operator.with_trial(async |node, _| Ok(node.start::<Tally>().await?));
     match operator.parse() {
         Cli::Cluster(command) => operator.run(command).await,
         Cli::Serve { step, cluster } => {
             serve(&operator, cluster, step).await.unwrap_or_else(|error| {
-                eprintln!("{error}");
+                tracing::error!("{error}");
                 error.exit_code()
             })
         }

@@ -12,6 +12,7 @@ use tracing_subscriber::reload;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::embedded::error::WrongSettings;
+use crate::embedded::hooks::ADMIN_TARGET;
 use crate::settings::{DEFAULT_LOG, LogFormat, Settings};
 
 pub(crate) const ACCESS_TARGET: &str = "raft_core_host::access";
@@ -27,9 +28,10 @@ pub(crate) fn start(settings: &Settings, has_access_log: bool) -> Result<(), Wro
         let levels = "error, warn, info, debug, trace or TARGET=LEVEL";
         return Err(WrongSettings(format!("--log: expected {levels}, but found `{word}`")));
     }
-    // This keeps the access log on under any filter.
+    // The access log stays on under any filter, and so do the acts unless the filter names them.
     let access = if has_access_log { format!(",{ACCESS_TARGET}=info") } else { String::new() };
-    let filter = EnvFilter::try_new(settings.log.replace(' ', "") + &access);
+    let whole = move |filter: &str| format!("{ADMIN_TARGET}=info,{filter}{access}");
+    let filter = EnvFilter::try_new(whole(&settings.log.replace(' ', "")));
     let filter = filter.map_err(|error| WrongSettings(format!("--log: {error}")))?;
     let (filter, handle) = reload::Layer::new(filter);
     let log = tracing_subscriber::registry().with(filter);
@@ -40,7 +42,7 @@ pub(crate) fn start(settings: &Settings, has_access_log: bool) -> Result<(), Wro
     };
     if installed.is_ok() {
         let reload = move |text: &str| {
-            let whole = format!("{text},{}{access}", QUIET.join(","));
+            let whole = whole(&format!("{text},{}", QUIET.join(",")));
             Ok(handle.reload(EnvFilter::try_new(whole)?)?)
         };
         log_filter::offer(&settings.log, DEFAULT_LOG, Box::new(reload));

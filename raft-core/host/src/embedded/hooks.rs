@@ -1,5 +1,6 @@
 //! What `raft-core-ops` needs to run a hosted or embedded node, which is mostly its log lines.
 
+use std::panic::catch_unwind;
 use std::path::Path;
 use std::time::Duration;
 
@@ -35,11 +36,15 @@ fn set_aside(data_dir: &Path) -> Result<(), OfflineError> {
     Ok(())
 }
 
+/// Logs an act. That never fails, so that a repair does not depend on the log.
 fn record(act: &Act, _: &Path, outcome: &str) -> Result<(), Status> {
-    let Act { act: command, subject, .. } = act;
-    if outcome == BEGUN && (command.starts_with("member") || *command == "transfer") {
-        tracing::info!(target: ADMIN_TARGET, command, subject, "an operator requests a change");
-    }
+    let Act { id, act: command, subject, uid, login_uid: login, .. } = act;
+    let message =
+        if outcome == BEGUN { "an operator requests a change" } else { "the request has ended" };
+    // An application's subscriber may panic when the reader of its log has gone.
+    let _ = catch_unwind(|| {
+        tracing::info!(target: ADMIN_TARGET, command, subject, id, uid, login, outcome, "{message}");
+    });
     Ok(())
 }
 
