@@ -9,6 +9,8 @@ use crate::settings::{LogFormat, Settings};
 pub(crate) async fn run(settings: &Settings) -> anyhow::Result<()> {
     let (config, key) = settings.configure()?;
     let log = tracing_subscriber::fmt().with_writer(std::io::stderr).with_ansi(false);
+    // Reporting a closed pipe on that same pipe would panic.
+    let log = log.log_internal_errors(false);
     match settings.log_format {
         LogFormat::Pretty => log.init(),
         LogFormat::Json => log.json().flatten_event(true).init(),

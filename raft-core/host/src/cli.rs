@@ -88,7 +88,11 @@ async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Re
     let (program, serve) = (application.program(), all.subcommand_matches("serve"));
     if serve.is_none() {
         let log = tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false);
-        let _ = log.with_max_level(Level::WARN).with_writer(stderr).try_init();
+        let _ = log
+            .with_max_level(Level::WARN)
+            .with_writer(stderr)
+            .log_internal_errors(false)
+            .try_init();
     }
     match Command::from_arg_matches(all)? {
         Command::Serve(it) => {

@@ -55,13 +55,14 @@ pub struct Hooks {
     pub set_aside: fn(&Path) -> Result<(), OfflineError>,
     pub record: Record,
     pub log: fn(Event<'_>),
+    /// Logs that a task has ended too early.
+    pub log_end: fn(task: &str, why: &str),
 }
 
 /// Something that a program logs, under a target of its own.
 #[derive(Debug)]
 pub enum Event<'a> {
     Backup(Notice<'a>),
-    SocketFailed(&'a str),
     CertificateFailed(&'a TlsError),
     /// The node has no place in its cluster.
     Refused(&'a BootstrapError),
@@ -105,7 +106,7 @@ impl Life {
         backups: BackupPlan,
         quorum_timeout: Duration,
     ) -> Arc<Life> {
-        let tasks = Tasks::default();
+        let tasks = Tasks::new(node.task_errors().clone(), hooks.log_end);
         Arc::new(Life {
             node,
             program,
@@ -146,21 +147,17 @@ impl Life {
         let log = self.hooks.log;
         let report = move |notice: Notice<'_>| log(Event::Backup(notice));
         if !self.backups.is_empty() {
-            self.tasks.spawn("backups", self.backups.clone().run(self.node.clone(), name, report));
+            let making =
+                self.backups.clone().run(self.node.clone(), self.tasks.clone(), name, report);
+            self.tasks.spawn("backup-watch", making);
         }
     }
 
     /// Serves the owner's commands at a socket.
     pub fn serve(&self, listener: Arc<UnixListener>, services: Routes) {
-        let (errors, log) = (self.node.task_errors().clone(), self.hooks.log);
         let (callers, stop) = (socket::connections(listener), self.tasks.stop.clone());
         let server = Server::builder().add_routes(services);
         let serving = server.serve_with_incoming_shutdown(callers, stop.cancelled_owned());
-        let serving = serving.inspect(move |served| {
-            if let Some(error) = errors.record(ADMIN_SOCKET, "serve the admin socket", served) {
-                log(Event::SocketFailed(&error.to_string()));
-            }
-        });
         self.tasks.supervise(ADMIN_SOCKET, false, serving);
     }
 

@@ -1,14 +1,15 @@
 //! The background tasks of a node.
 //!
 //! If a task ended early or panicked, the node would look healthy without doing all of its work.
-//! A vital task therefore ends the node, with the reason. (Our own release builds abort on any
-//! panic, but an embedder's program usually unwinds.)
+//! Such an end therefore shows in the node's task errors, and that of a vital task also ends the
+//! node. (Our own release builds abort on any panic, but an embedder's program usually unwinds.)
 
 use std::convert::Infallible;
 use std::fmt::Display;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use raft_core::metric::TaskErrors;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -17,7 +18,7 @@ use tokio_util::task::TaskTracker;
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The tasks of one node; cheap to clone.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Tasks {
     /// Cancelled when the tasks must end.
     pub stop: CancellationToken,
@@ -25,6 +26,8 @@ pub struct Tasks {
     pub(crate) stopping: CancellationToken,
     tracker: TaskTracker,
     ended: watch::Sender<Vec<Ended>>,
+    errors: TaskErrors,
+    log: fn(task: &str, why: &str),
 }
 
 /// A task that has ended too early.
@@ -36,6 +39,11 @@ pub(crate) struct Ended {
 }
 
 impl Tasks {
+    pub(crate) fn new(errors: TaskErrors, log: fn(&str, &str)) -> Tasks {
+        let (stop, stopping, tracker, ended) = Default::default();
+        Tasks { stop, stopping, tracker, ended, errors, log }
+    }
+
     /// Runs a task that must last until the stop, and drops it then. The node goes on without it.
     pub fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let task = self.stop.clone().run_until_cancelled_owned(task.boxed());
@@ -62,14 +70,17 @@ impl Tasks {
                 Ok(Err(error)) => error.to_string(),
                 Err(error) => error.to_string(),
             };
-            if !tasks.stopping.is_cancelled() {
-                tasks.note(Ended { task: name, is_vital, why });
+            if tasks.stopping.is_cancelled() {
+                return;
             }
-        });
-    }
 
-    fn note(&self, ended: Ended) {
-        self.ended.send_modify(|all| all.push(ended));
+            // The log comes last, because it may be what has panicked.
+            tasks.errors.fail(name, format!("the task has ended until the next start: {why}"));
+            tasks
+                .ended
+                .send_modify(|all| all.push(Ended { task: name, is_vital, why: why.clone() }));
+            (tasks.log)(name, &why);
+        });
     }
 
     /// Waits until such a task has ended too early, and returns its name with the reason.
@@ -106,7 +117,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_task_that_panics_or_ends_before_its_time_is_told_and_others_are_not() {
-        let tasks = Tasks::default();
+        let errors = TaskErrors::default();
+        let tasks = Tasks::new(errors.clone(), |_, _| panic!("the log is closed"));
         tasks.spawn("formation", pending());
         tasks.spawn("backup", async { panic!("out of range") });
         tasks.spawn("door", async {});
@@ -118,6 +130,6 @@ mod tests {
         assert_eq!(tasks.end_of(|it| it.is_vital).await, "presence: the view is damaged");
 
         assert!(tasks.end().await);
-        assert_eq!(tasks.ended.borrow().len(), 3);
+        assert_eq!(Vec::from_iter(errors.all().into_keys()), ["backup", "door", "presence"]);
     }
 }

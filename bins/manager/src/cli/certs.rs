@@ -81,7 +81,8 @@ pub(crate) struct IssueArgs {
 pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
     // Shows what a replaced file cannot keep.
     let log = tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false);
-    let _log = tracing::subscriber::set_default(log.with_writer(std::io::stderr).finish());
+    let log = log.with_writer(std::io::stderr).log_internal_errors(false);
+    let _log = tracing::subscriber::set_default(log.finish());
     match command {
         CertsCommand::Init { issue, if_missing, relay_key } => init(issue, if_missing, relay_key),
         CertsCommand::Renew(IssueArgs { files, host }) => {

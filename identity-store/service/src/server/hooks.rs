@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft_core_ops::backup::schedule::Notice;
-use raft_core_ops::life::{Event, Hooks};
+use raft_core_ops::life::{ADMIN_SOCKET, Event, Hooks};
 
 use crate::admin::audit_log::record;
 use crate::storage::data_dir::set_aside;
@@ -14,16 +14,28 @@ const BACKUPS: &str = "telegraph_manager::server::backups";
 /// Maximum time for the node to stop. Only a disk that hangs takes this long.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub(super) const HOOKS: Hooks =
-    Hooks { stop_timeout: STOP_TIMEOUT, advise: advice_on_refusal, set_aside, record, log };
+pub(super) const HOOKS: Hooks = Hooks {
+    stop_timeout: STOP_TIMEOUT,
+    advise: advice_on_refusal,
+    set_aside,
+    record,
+    log,
+    log_end,
+};
+
+fn log_end(task: &str, error: &str) {
+    if task == ADMIN_SOCKET {
+        let message = "the admin socket failed; restart the manager to use admin commands";
+        tracing::warn!(target: "telegraph_manager::admin::socket", error, "{message}");
+    } else {
+        let message = "a background task has ended; restart the manager";
+        tracing::error!(target: "telegraph_manager::server", task, error, "{message}");
+    }
+}
 
 fn log(event: Event<'_>) {
     match event {
         Event::Backup(notice) => log_backup(notice),
-        Event::SocketFailed(error) => tracing::warn!(
-            target: "telegraph_manager::admin::socket", %error,
-            "the admin socket failed; restart the manager to use admin commands"
-        ),
         Event::CertificateFailed(error) => tracing::error!(
             target: "telegraph_manager::server::followers", %error,
             "failed to load the new certificate from --cert and --key; still serving the \

@@ -23,7 +23,7 @@ pub(crate) const ADMIN_TARGET: &str = "raft_core_host::admin";
 const STOP_TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(super) const HOOKS: Hooks =
-    Hooks { stop_timeout: STOP_TIMEOUT, advise: |_| None, set_aside, record, log };
+    Hooks { stop_timeout: STOP_TIMEOUT, advise: |_| None, set_aside, record, log, log_end };
 
 fn set_aside(data_dir: &Path) -> Result<(), OfflineError> {
     let kept = rejoin::set_aside(data_dir, &MACHINE_FILES)?;
@@ -48,15 +48,13 @@ fn record(act: &Act, _: &Path, outcome: &str) -> Result<(), Status> {
     Ok(())
 }
 
+fn log_end(task: &str, error: &str) {
+    tracing::error!(target: TARGET, task, error, "a background task has ended; restart the node");
+}
+
 fn log(event: Event<'_>) {
     match event {
         Event::Backup(notice) => log_backup(notice),
-        Event::SocketFailed(error) => tracing::error!(
-            target: TARGET,
-            %error,
-            "the admin socket has failed; restart the node to use local admin commands \
-             again"
-        ),
         Event::CertificateFailed(error) => tracing::error!(
             target: TARGET,
             %error,

@@ -7,7 +7,6 @@ use futures_util::future::{BoxFuture, join_all};
 use raft_core::{Node, NodeBuilder};
 use raft_core_metrics::Page;
 use telegraph_proto::admin::{Check, ScheduledBackupReply};
-use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tonic::Status;
 
@@ -20,6 +19,7 @@ use crate::backup::schedule::{self, BackupSchedule, Notice};
 use crate::backup::store::{Store, bucket_of};
 use crate::http::client_threads::ClientThreads;
 use crate::program::Program;
+use crate::tasks::Tasks;
 
 /// Name of the observation about encryption, and of its failure.
 const ENCRYPTION: &str = "encryption";
@@ -134,17 +134,19 @@ impl BackupPlan {
     pub async fn run(
         self,
         node: Node,
+        tasks: Tasks,
         name: &str,
         report: impl Fn(Notice<'_>) + Clone + Send + Sync + 'static,
     ) {
         let mut threads = Vec::new();
-        let mut tasks = JoinSet::new();
         // Hashing, TLS and a hanging disk must delay neither consensus nor another of these tasks.
         let mut spawn = |task: &'static str, work: BoxFuture<'static, ()>| {
             let started = ClientThreads::single("backups");
             node.task_errors().record(task, "start a thread", &started);
             if let Ok(thread) = started {
-                tasks.spawn_on(work, &thread.handle);
+                let on_thread = thread.handle.enter();
+                tasks.spawn(task, work);
+                drop(on_thread);
                 threads.push(thread);
             }
         };
@@ -205,7 +207,11 @@ impl BackupPlan {
     }
 
     /// Makes a backup in each location now, and waits until all are stored.
-    pub async fn back_up_now(&self, node: &Node) -> Result<ScheduledBackupReply, Status> {
+    pub async fn back_up_now(
+        &self,
+        node: &Node,
+        tasks: &Tasks,
+    ) -> Result<ScheduledBackupReply, Status> {
         let refuse = |why: &str| Err(Status::failed_precondition(why));
         if self.is_empty() {
             return refuse("this member has neither --backup-dir nor --backup-url; name a file");
@@ -214,7 +220,13 @@ impl BackupPlan {
             return refuse("the cluster takes no writes yet, so it makes no backups; see `status`");
         }
 
-        let outcomes = join_all(self.locations().map(|it| it.shared.request())).await;
+        let requests = self.locations().map(|archive| async {
+            tokio::select! {
+                outcome = archive.shared.request() => outcome,
+                why = tasks.end_of(|it| it.task == archive.tasks().backups) => Err(why),
+            }
+        });
+        let outcomes = join_all(requests).await;
         let mut files = Vec::new();
         let mut failures = Vec::new();
         for (archive, outcome) in self.locations().zip(outcomes) {

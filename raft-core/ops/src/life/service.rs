@@ -258,8 +258,8 @@ impl<S: Served> BackupScheduleService for Admin<S> {
         request: Request<ScheduledBackupRequest>,
     ) -> Answer<ScheduledBackupReply> {
         let life = self.owner_life()?;
-        let Life { node, backups, .. } = &*life;
-        life.act(&request, "backup", "scheduled").run(backups.back_up_now(node)).await
+        let Life { node, backups, tasks, .. } = &*life;
+        life.act(&request, "backup", "scheduled").run(backups.back_up_now(node, tasks)).await
     }
 }
 

@@ -68,7 +68,7 @@ async fn run() -> anyhow::Result<ExitCode> {
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+    tracing_subscriber::fmt().with_writer(std::io::stderr).log_internal_errors(false).init();
     run().await.unwrap_or_else(|error| {
         eprintln!("ledger: {error}");
         error.downcast_ref().map_or(ExitCode::FAILURE, Error::exit_code)
