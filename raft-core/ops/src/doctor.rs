@@ -40,7 +40,7 @@ pub async fn examine(
         let others = network::names(program, node, state).await;
         findings.extend(others.into_iter().map(|it| ("others", it)));
     }
-    findings.extend(state.findings(program.noun));
+    findings.extend(state.findings(program));
     findings.into_iter().map(|(check, finding)| (check.to_owned(), finding)).collect()
 }
 

@@ -64,7 +64,7 @@ impl<F: ServeFlags> CommonCommand<F> {
             Self::Certs(command) => command.run(program)?,
             Self::Status(target) => {
                 let cluster = target.node(program, Duration::ZERO)?.cluster().await?;
-                return Ok(status::print_status(&cluster, target.wants_json()));
+                return Ok(status::print_status(program, &cluster, target.wants_json()));
             }
             Self::Health { live, target } => {
                 let own = target.node(program, Duration::ZERO)?.status().await?;

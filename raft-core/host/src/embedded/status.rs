@@ -8,6 +8,7 @@ use raft_core_ops::admin::overview::{behind, is_ready, problems, role, voters};
 use raft_core_ops::cli::output::{
     self, check_line, line, member_as_json, quorum_as_json, readiness_code,
 };
+use raft_core_ops::program::Program;
 use serde_json::json;
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus};
 
@@ -24,7 +25,7 @@ pub(super) fn print_health(status: &ManagerStatus, only_live: bool, as_json: boo
     readiness_code(only_live || ready.is_ok())
 }
 
-pub(super) fn print_status(cluster: &ClusterStatus, as_json: bool) -> ExitCode {
+pub(super) fn print_status(program: Program, cluster: &ClusterStatus, as_json: bool) -> ExitCode {
     let mut rows =
         vec![["NODE", "ROLE", "APPLIED", "BEHIND", "VERSION"].map(String::from).to_vec()];
     let mut members = Vec::new();
@@ -54,7 +55,7 @@ pub(super) fn print_status(cluster: &ClusterStatus, as_json: bool) -> ExitCode {
     } else {
         output::table(&rows);
         line(&format!("voters: {}", voters(cluster)));
-        output::print_observations(cluster);
+        output::print_observations(program, cluster);
     }
     readiness_code(is_ready(cluster))
 }

@@ -3,6 +3,7 @@
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member, Quorum};
 
 use crate::admin::membership::name;
+use crate::program::Program;
 
 /// Returns `true` if the cluster serves its clients.
 pub fn is_ready(cluster: &ClusterStatus) -> bool {
@@ -21,6 +22,20 @@ pub fn voters(cluster: &ClusterStatus) -> String {
         }
         _ => in_words(quorum),
     }
+}
+
+/// Names the missing voters and the operator's next step, if too few answer.
+pub(crate) fn without_quorum(program: Program, cluster: &ClusterStatus) -> Option<String> {
+    cluster.quorum.filter(|it| it.voters > 0 && spare(*it).is_none())?;
+    let missing = cluster.members.iter().filter(|it| it.is_voter && it.status.is_none());
+    let missing = Vec::from_iter(missing.map(name)).join(", ");
+    let Program { command, noun, .. } = program;
+    Some(format!(
+        "Missing voters: {missing}. Bring them back with their data, which loses nothing. If they \
+         are lost for good and no newer cluster has replaced this one, stop all {noun}s and run \
+         `{command} recover` on each survivor: see \
+         docs/operating/runbook.md#too-few-managers-are-left"
+    ))
 }
 
 /// Returns the state of the node that was asked.

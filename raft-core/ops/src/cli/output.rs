@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use telegraph_proto::admin::{ChangeReply, Check, ClusterStatus, Member, Quorum};
 
 use crate::admin::membership::name;
-use crate::admin::overview::{in_words, own_status, problems, spare};
+use crate::admin::overview::{in_words, own_status, problems, spare, without_quorum};
+use crate::program::Program;
 
 /// Prints a line of data.
 pub fn line(text: &str) {
@@ -79,18 +80,13 @@ pub fn print_members(noun: &str, cluster: &ClusterStatus, as_json: bool) {
 }
 
 /// Prints what the node that was asked has found in order, and the problems of all nodes.
-pub fn print_observations(cluster: &ClusterStatus) {
+pub fn print_observations(program: Program, cluster: &ClusterStatus) {
     let observed = own_status(cluster).into_iter().flat_map(|status| &status.observations);
     for fine in observed.filter(|it| it.is_met) {
         line(&format!("{:9} {}", fine.name, fine.detail));
     }
     problems(cluster).iter().for_each(|problem| line(problem));
-    if cluster.quorum.is_some_and(|it| it.voters > 0 && spare(it).is_none()) {
-        line(
-            "Bring the absent voters back with their data. If that is impossible, follow \
-             docs/operating/runbook.md.",
-        );
-    }
+    without_quorum(program, cluster).iter().for_each(|advice| line(advice));
 }
 
 pub fn check_line(check: &Check) -> String {

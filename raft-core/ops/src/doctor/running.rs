@@ -47,9 +47,10 @@ impl State {
         overview::own_status(cluster)
     }
 
-    pub(super) fn findings(&self, noun: &'static str) -> Vec<(&str, Finding)> {
+    pub(super) fn findings(&self, program: Program) -> Vec<(&str, Finding)> {
+        let noun = program.noun;
         let node = match self {
-            Self::Running(cluster) => return of_cluster(cluster, noun),
+            Self::Running(cluster) => return of_cluster(cluster, program),
             Self::Stopped => Fine("does not run, so leader and round trips are not checked".into()),
             Self::Removed => Wrong(format!(
                 "An operator has removed this {noun}. It can join again as a new member, with an \
@@ -67,8 +68,9 @@ impl State {
     }
 }
 
-fn of_cluster<'a>(cluster: &'a ClusterStatus, noun: &str) -> Vec<(&'a str, Finding)> {
-    let mut findings = vec![("leader", leader(cluster, noun))];
+fn of_cluster(cluster: &ClusterStatus, program: Program) -> Vec<(&str, Finding)> {
+    let mut findings = vec![("leader", leader(cluster, program.noun))];
+    findings.extend(overview::without_quorum(program, cluster).map(|it| ("quorum", Wrong(it))));
     for member in &cluster.members {
         let who = name(member);
         let Some(status) = &member.status else {
@@ -82,7 +84,7 @@ fn of_cluster<'a>(cluster: &'a ClusterStatus, noun: &str) -> Vec<(&'a str, Findi
             findings.push((&check.name, if check.is_met { Fine(said) } else { unmet(said) }));
         }
     }
-    findings.push(("clocks", clocks(cluster, noun)));
+    findings.push(("clocks", clocks(cluster, program.noun)));
     findings
 }
 

@@ -7,6 +7,7 @@ use telegraph_service::admin::name;
 use telegraph_service::operator::overview::{
     asks_for, behind, confirmation, is_ready, keys, role, voters,
 };
+use telegraph_service::operator::particulars::MANAGER;
 use telegraph_service::unix_ms;
 
 use crate::print;
@@ -58,7 +59,7 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
         print::line(&format!("accounts  {all}, {online} online"));
     }
     print_roster(cluster);
-    print_observations(cluster);
+    print_observations(MANAGER.program, cluster);
     is_ready
 }
 
