@@ -6,6 +6,7 @@
 // `operator.rs` offers these parts to an embedder, and the host calls them directly.
 
 mod admin;
+mod apart;
 mod certs;
 pub(crate) mod commands;
 pub(crate) mod error;

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail};
-use clap::{ArgMatches, Command, FromArgMatches, Parser, Subcommand};
+use clap::{Arg, ArgMatches, Command, FromArgMatches, Parser, Subcommand};
 use futures_util::future::BoxFuture;
 use raft_core::command::{Handle, Protocol};
 use raft_core::error::StartError;
@@ -17,6 +17,7 @@ use raft_core_ops::backup::catalogue::{Content, ReadContent};
 use raft_core_ops::backup::trial::{self, Trial};
 use raft_core_ops::program::Program;
 
+use crate::embedded::apart;
 use crate::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
 use crate::embedded::error::{Error, report};
 use crate::embedded::flags::{ClusterFlags, DataDir};
@@ -169,7 +170,7 @@ impl Operator {
         };
 
         let serve = find_serve(&T::command()).cloned().unwrap_or_default();
-        let mut command = complete(T::command(), &serve, &sources);
+        let mut command = complete(T::command(), &serve, &sources, &[]);
         let parsed = T::from_arg_matches(&command.get_matches_mut());
         parsed.unwrap_or_else(|error| error.format(&mut command).exit())
     }
@@ -190,15 +191,13 @@ impl Operator {
         arguments: impl IntoIterator<Item: Into<OsString>>,
     ) -> ExitCode {
         let parse = || {
-            let all = OperatorCommand::augment_subcommands(Command::new(self.program.name));
-            let all = all
-                .no_binary_name(true)
+            let all = alone(self.program.name)
                 .bin_name(self.program.command)
                 .subcommand_required(true)
                 .arg_required_else_help(true);
             let line = arguments.into_iter().map(Into::<OsString>::into);
             let found = settings.as_defaults_of(all)?.try_get_matches_from(line)?;
-            anyhow::Ok(OperatorCommand::from_arg_matches(&found)?)
+            anyhow::Ok(OperatorCommand(Box::from_arg_matches(&found)?))
         };
         match parse() {
             Ok(command) => self.run(command).await,
@@ -246,29 +245,38 @@ fn find_serve(command: &Command) -> Option<&Command> {
 }
 
 /// Makes the additions of [`Operator::parse`], and leaves the application's flags as they are.
-fn complete(command: Command, serve: &Command, sources: &Sources<'_>) -> Command {
+fn complete(command: Command, serve: &Command, sources: &Sources<'_>, above: &[Arg]) -> Command {
+    let globals = above.iter().chain(command.get_arguments()).filter(|it| it.is_global_set());
+    let globals = Vec::from_iter(globals.cloned());
     let has_ours = WITH_SETTINGS.iter().all(|name| command.find_subcommand(name).is_some());
     let command =
         command.mut_args(|flag| if is_setting(&flag) { sources.add_to(flag) } else { flag });
 
     command.mut_subcommands(|mut below| {
         if !has_ours || !Choice::has_subcommand(below.get_name()) {
-            return complete(below, serve, sources);
+            return complete(below, serve, sources, &globals);
         }
         if WITH_SETTINGS.contains(&below.get_name()) {
             below = ignoring_flags_of(serve, below);
         }
-        sources.add_to_all(below)
+        apart::prefer_to(&globals, sources.add_to_all(below))
     })
+}
+
+/// Returns the operator's commands without an application around them.
+fn alone(name: &'static str) -> Command {
+    Choice::augment_subcommands(Command::new(name)).no_binary_name(true)
 }
 
 impl Subcommand for OperatorCommand {
     fn augment_subcommands(command: Command) -> Command {
-        Choice::augment_subcommands(command)
+        Choice::augment_subcommands(command).mut_subcommands(|below| {
+            if Choice::has_subcommand(below.get_name()) { apart::copy(below) } else { below }
+        })
     }
 
     fn augment_subcommands_for_update(command: Command) -> Command {
-        Choice::augment_subcommands_for_update(command)
+        OperatorCommand::augment_subcommands(command)
     }
 
     fn has_subcommand(name: &str) -> bool {
@@ -278,11 +286,12 @@ impl Subcommand for OperatorCommand {
 
 impl FromArgMatches for OperatorCommand {
     fn from_arg_matches(all: &ArgMatches) -> Result<OperatorCommand, clap::Error> {
-        Box::from_arg_matches(all).map(OperatorCommand)
+        let words = apart::words(&alone(""), all);
+        Box::from_arg_matches(&alone("").try_get_matches_from(words)?).map(OperatorCommand)
     }
 
     fn update_from_arg_matches(&mut self, all: &ArgMatches) -> Result<(), clap::Error> {
-        self.0.update_from_arg_matches(all)
+        OperatorCommand::from_arg_matches(all).map(|new| *self = new)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 
 use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
+use clap::{Arg, ArgGroup, ArgMatches, Args, Command, FromArgMatches, Id};
 
 use crate::embedded::error::WrongSettings;
 use crate::embedded::flags::ClusterFlags;
@@ -12,6 +12,9 @@ use crate::embedded::sources::{Defaults, Sources, check, setting_named};
 
 /// Beginning of the ids of these flags, which no field of an application has.
 const ID_PREFIX: &str = "raft-core:";
+
+/// Id of the group of these flags, by which clap fills an `Option<Settings>`.
+const GROUP: &str = "raft-core";
 
 /// The settings of a node: its directory, addresses, certificates and backups. Flatten them into
 /// your clap arguments, or build them in code:
@@ -26,6 +29,7 @@ const ID_PREFIX: &str = "raft-core:";
 /// ```
 ///
 /// Flatten them after your own flags. A later release then adds a flag only if its name is free.
+/// A flattened `Option<Settings>` is `None` unless one of them is given.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct Settings {
@@ -69,11 +73,17 @@ pub(super) fn is_setting(flag: &Arg) -> bool {
 }
 
 impl Args for Settings {
+    fn group_id() -> Option<Id> {
+        Some(GROUP.into())
+    }
+
     fn augment_args(command: Command) -> Command {
-        command.args(all_flags().into_iter().map(|flag| {
-            let id = format!("{ID_PREFIX}{}", flag.get_long().unwrap_or_default());
-            flag.id(id)
-        }))
+        command.group(ArgGroup::new(GROUP).multiple(true)).args(all_flags().into_iter().map(
+            |flag| {
+                let id = format!("{ID_PREFIX}{}", flag.get_long().unwrap_or_default());
+                flag.id(id).group(GROUP)
+            },
+        ))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -89,7 +99,7 @@ impl FromArgMatches for Settings {
     }
 
     fn update_from_arg_matches(&mut self, all: &ArgMatches) -> Result<(), clap::Error> {
-        for id in all.ids().map(clap::Id::as_str) {
+        for id in all.ids().map(Id::as_str) {
             if let Some(long) = id.strip_prefix(ID_PREFIX)
                 && all.value_source(id) != Some(ValueSource::DefaultValue)
                 && let Some(values) = all.get_raw(id)

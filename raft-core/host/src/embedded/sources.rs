@@ -76,7 +76,7 @@ impl Sources<'_> {
     }
 
     fn setting_of(&self, flag: &Arg) -> Option<&str> {
-        if flag.get_id() == BACKUPS_PATH {
+        if flag.get_id().as_str().starts_with(BACKUPS_PATH) {
             let is_set = |long: &&str| {
                 self.defaults.contains_key(*long)
                     || self.value_of_variable(long).is_some_and(|it| !it.is_empty())

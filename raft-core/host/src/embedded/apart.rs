@@ -1,0 +1,92 @@
+//! Keeps an application's global flags apart from those of the operator's commands.
+//!
+//! clap hands the value of a global flag to every flag below it that has the same id, whatever its
+//! name and type. So the application's parser gets copies of our flags under other ids, and what
+//! they have collected is parsed again by the commands alone.
+
+use std::ffi::OsString;
+
+use clap::builder::Resettable::Reset;
+use clap::parser::ValueSource::DefaultValue;
+use clap::{Arg, ArgMatches, Command, Id};
+
+/// The switch that an application can share in both directions, so it keeps its id.
+const JSON: &str = "json";
+
+/// Ids of the flags that take the value of an application's global flag. A line such as
+/// `program --dry-run cluster member remove n1` must never remove a member.
+const INHERITED: [&str; 3] = ["data_dir", "dry_run", "yes"];
+
+/// Gives the flags of an operator's command other ids.
+pub(super) fn copy(command: Command) -> Command {
+    let ids = Vec::from_iter(command.get_arguments().map(|flag| flag.get_id().clone()));
+    let command = command.mut_subcommands(copy);
+    ids.into_iter().filter(|id| id != JSON).fold(command, rename)
+}
+
+fn rename(command: Command, id: Id) -> Command {
+    // The rules between flags name the former ids. The second parse enforces them.
+    let loosen =
+        |flag: Arg| flag.requires(Reset).conflicts_with(Reset).required_unless_present(Reset);
+    let renamed =
+        |flag: Arg| if *flag.get_id() == id { loosen(flag).id(format!("{id}:own")) } else { flag };
+    keep_out(command.mut_args(renamed), id)
+}
+
+/// Adds a placeholder, because clap passes no global flag to a command that has its id.
+fn keep_out(command: Command, id: Id) -> Command {
+    let number = command.get_arguments().count();
+    command.arg(Arg::new(id).long(number.to_string()).hide(true))
+}
+
+/// Lets the flags of an operator's command win against those `globals` that have their names.
+pub(super) fn prefer_to(globals: &[Arg], mut command: Command) -> Command {
+    for global in globals {
+        let id = global.get_id();
+        let has_id = command.get_arguments().any(|it| it.get_id() == id);
+        let has_name = command
+            .get_arguments()
+            .filter_map(Arg::get_long)
+            .any(|it| Some(it) == global.get_long());
+        if !has_id && has_name {
+            command = keep_out(command, id.clone());
+        } else if has_id && id == JSON && !matches!(global.get_action(), clap::ArgAction::SetTrue) {
+            command = rename(command, id.clone());
+        }
+    }
+    command.mut_subcommands(|below| prefer_to(globals, below))
+}
+
+/// Returns the arguments for `command` that its copy has `found`.
+pub(super) fn words(command: &Command, found: &ArgMatches) -> Vec<OsString> {
+    if let Some((name, found)) = found.subcommand() {
+        let below = command.find_subcommand(name).map(|below| words(below, found));
+        return [vec![name.into()], below.unwrap_or_default()].concat();
+    }
+
+    let (mut flags, mut values) = (Vec::new(), vec!["--".into()]);
+    for flag in command.get_arguments() {
+        let Some(id) = source_of(flag.get_id().as_str(), found) else { continue };
+        let given = found.get_raw(&id).into_iter().flatten();
+        match flag.get_long() {
+            None => values.extend(given.map(OsString::from)),
+            Some(long) if flag.get_action().takes_values() => {
+                flags.extend(
+                    given.map(|value| OsString::from_iter([format!("--{long}=").as_ref(), value])),
+                );
+            }
+            Some(_) if matches!(found.try_get_one(&id), Ok(Some(&false))) => {}
+            Some(long) => flags.push(format!("--{long}").into()),
+        }
+    }
+    [flags, values].concat()
+}
+
+/// Returns the id under which a flag has been given, by the operator or by a variable.
+fn source_of(id: &str, found: &ArgMatches) -> Option<String> {
+    let source = |id: &str| found.try_contains_id(id).ok().and_then(|_| found.value_source(id));
+    let own = format!("{id}:own");
+    let is_shared = INHERITED.contains(&id) || (id == JSON && source(&own).is_none());
+    let chosen = if is_shared && source(id) > source(&own) { id.to_owned() } else { own };
+    (source(&chosen)? > DefaultValue || chosen == "data_dir").then_some(chosen)
+}
