@@ -5,7 +5,6 @@ pub mod doctor;
 pub mod events;
 pub mod overview;
 pub mod particulars;
-pub mod query;
 pub mod roster;
 pub mod survivors;
 pub mod volume;

@@ -339,7 +339,7 @@ impl Manager {
 
     /// Stops at once, like a killed process: cuts connections and hands nothing over.
     pub async fn halt(&self) {
-        self.edge.life.tasks.cancel();
+        self.edge.life.tasks.stop.cancel();
         self.https.abort();
         self.discovery.lock().await.take();
         self.node().halt().await;

@@ -12,10 +12,11 @@ use raft_core_ops::cli::output;
 use tracing::Level;
 
 use crate::application::Application;
-use crate::cli::inspect::{DumpArgs, LogArgs};
+use crate::cli::inspect::DumpArgs;
 use crate::cli::token::TokenCommand;
 use crate::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
 use crate::embedded::error::report;
+use crate::embedded::listing::LogArgs;
 use crate::embedded::{particulars, sources};
 use crate::server;
 use crate::settings::{Settings, switches};
@@ -99,8 +100,8 @@ async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Re
             Box::pin(server::serve(application, *it, serve.unwrap_or(all))).await?
         }
         Command::Token(command) => command.run(application.scopes())?,
-        Command::Log(log) => log.run(application).await?,
-        Command::Dump(dump) => dump.run(application).await?,
+        Command::Log(log) => inspect::log(application, log).await?,
+        Command::Dump(dump) => inspect::dump(application, dump).await?,
         Command::Common(command) => {
             let mut of = particulars::of(program, application.backup_content());
             of.warn_of_backup =

@@ -194,9 +194,8 @@ impl Life {
 
         // Only the program knows of its stop and its flags.
         running.is_met &= !self.stopping.is_cancelled();
-        if let Some(advice) =
-            self.node.refusals().into_iter().next().and_then(|(_, why)| (self.hooks.advise)(&why))
-        {
+        let refusal = self.node.refusals().into_iter().next();
+        if let Some(advice) = refusal.and_then(|(_, why)| (self.hooks.advise)(&why)) {
             member.detail = format!("{}. {advice}", member.detail);
         }
         if self.node.is_fenced() {

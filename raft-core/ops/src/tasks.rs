@@ -22,7 +22,7 @@ pub const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Tasks {
     /// Cancelled when the tasks must end.
     pub stop: CancellationToken,
-    /// Cancelled when the tasks may end.
+    /// Cancelled when the tasks may end, and at the latest with `stop`.
     pub(crate) stopping: CancellationToken,
     tracker: TaskTracker,
     ended: watch::Sender<Vec<Ended>>,
@@ -40,8 +40,9 @@ pub(crate) struct Ended {
 
 impl Tasks {
     pub(crate) fn new(errors: TaskErrors, log: fn(&str, &str)) -> Tasks {
-        let (stop, stopping, tracker, ended) = Default::default();
-        Tasks { stop, stopping, tracker, ended, errors, log }
+        let (stop, tracker, ended) =
+            (CancellationToken::new(), TaskTracker::new(), Default::default());
+        Tasks { stopping: stop.child_token(), stop, tracker, ended, errors, log }
     }
 
     /// Runs a task that must last until the stop, and drops it then. The node goes on without it.
@@ -76,9 +77,8 @@ impl Tasks {
 
             // The log comes last, because it may be what has panicked.
             tasks.errors.fail(name, format!("the task has ended until the next start: {why}"));
-            tasks
-                .ended
-                .send_modify(|all| all.push(Ended { task: name, is_vital, why: why.clone() }));
+            let ended = Ended { task: name, is_vital, why: why.clone() };
+            tasks.ended.send_modify(|all| all.push(ended));
             (tasks.log)(name, &why);
         });
     }
@@ -94,16 +94,9 @@ impl Tasks {
         }
     }
 
-    /// Tells all tasks to end.
-    pub fn cancel(&self) {
-        // In this order, so that no end is taken for a failure.
-        self.stopping.cancel();
-        self.stop.cancel();
-    }
-
     /// Ends all tasks, and returns `false` if some outlast [`STOP_TIMEOUT`].
     pub(crate) async fn end(&self) -> bool {
-        self.cancel();
+        self.stop.cancel();
         self.tracker.close();
         tokio::time::timeout(STOP_TIMEOUT, self.tracker.wait()).await.is_ok()
     }

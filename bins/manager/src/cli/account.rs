@@ -14,7 +14,7 @@ use telegraph_proto::admin::{
 use telegraph_proto::invitation::{Fields, PREFIX};
 use telegraph_proto::text::printable;
 use telegraph_service::operator::overview::has_open_registration;
-use telegraph_service::operator::query::{node_at, refusal};
+use telegraph_service::operator::particulars::{node_at, refusal};
 
 use crate::print;
 use crate::settings::args::SocketArgs;

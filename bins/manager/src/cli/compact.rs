@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use serde_json::json;
 use telegraph_proto::admin::{CompactReply, CompactRequest};
-use telegraph_service::operator::query::refusal;
+use telegraph_service::operator::particulars::refusal;
 
 use crate::print;
 use crate::settings::args::SocketArgs;

@@ -13,7 +13,7 @@ use raft_core_ops::admin::observations::HOLD;
 use raft_core_ops::admin::status::AWAITS_VOTE;
 use raft_core_ops::cli::output::readiness_code;
 use serde_json::json;
-use telegraph_service::operator::query::node_at;
+use telegraph_service::operator::particulars::node_at;
 use telegraph_service::probe::Probe;
 use tokio::time::sleep;
 

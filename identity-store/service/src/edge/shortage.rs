@@ -6,6 +6,7 @@
 use std::fs::File;
 
 use axum::http::StatusCode;
+use futures_util::FutureExt as _;
 use raft_core_disk::descriptors::is_exhausted;
 use rustix::fs::fstatvfs;
 use rustix::io::Errno;
@@ -33,7 +34,7 @@ pub(super) fn explain(edge: &Edge, failure: &mut Failure) {
 
 /// Returns the shortage that has stopped the node. Its error has passed the engine as text.
 fn at_stop(edge: &Edge) -> Option<&'static str> {
-    let reason = with_causes(&edge.stop_reason()?);
+    let reason = with_causes(&edge.api.node.stopped().now_or_never()?);
     let causes = [
         (Errno::NOSPC, FULL_DISK),
         (Errno::DQUOT, FULL_DISK),

@@ -5,8 +5,6 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures_util::FutureExt as _;
-use raft_core::error::StopReason;
 use raft_core::membership::Member;
 use raft_core_net::Admission;
 use raft_core_ops::http::listener::Slots;
@@ -103,11 +101,6 @@ impl Edge {
             metrics_page,
             readiness_places: Semaphore::new(READINESS_PLACES),
         }))
-    }
-
-    /// Returns the reason why the node has stopped, if it has.
-    pub(crate) fn stop_reason(&self) -> Option<StopReason> {
-        self.api.node.stopped().now_or_never()
     }
 
     /// Returns `true` once clients should use another manager.

@@ -2,10 +2,12 @@
 
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use identity_store::{Command, IdentityStore, accounts_in_snapshot};
 use raft_core::offline::contents::BackupContents;
+use raft_core_ops::admin::query::{self, LocalNode};
 use raft_core_ops::backup::catalogue::{Content, counted};
 use raft_core_ops::backup::trial::{self, Trial};
 use raft_core_ops::cli::output::warning;
@@ -32,6 +34,16 @@ pub const MANAGER: Particulars = Particulars {
          --force`; on one server, repeat the set-up).",
     ),
 };
+
+/// Returns the manager that runs with a data directory. Each call may take `limit`.
+pub fn node_at(data_dir: &Path, limit: Duration) -> LocalNode {
+    LocalNode { program: PROGRAM, data_dir: data_dir.into(), limit }
+}
+
+/// Converts the answer of a manager that did not do what it was asked for.
+pub fn refusal(status: tonic::Status) -> anyhow::Error {
+    query::refusal(PROGRAM, &status)
+}
 
 /// Counts the accounts of a backup. That is an upper bound, because its log is not applied: a
 /// registration in it may have been rejected, or undone by a deletion.

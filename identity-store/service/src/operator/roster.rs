@@ -21,7 +21,7 @@ use telegraph_proto::roster::Roster;
 use tokio::time::sleep;
 
 use crate::operator::overview::{asks_for, own_status};
-use crate::operator::query::node_at;
+use crate::operator::particulars::node_at;
 use crate::operator::roster::draft::{Draft, agreed};
 use crate::operator::roster::signer::Signer;
 

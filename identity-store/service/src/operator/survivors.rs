@@ -12,7 +12,7 @@ use raft_core::offline::identity::identity;
 use raft_core::offline::log::verify_log;
 use raft_core_ops::admin::query::ANSWER_TIMEOUT;
 
-use crate::operator::query::node_at;
+use crate::operator::particulars::node_at;
 
 /// State of a manager that is ready, and so has a leader.
 const SERVING: &str = "serving";

@@ -5,88 +5,53 @@ use std::path::Path;
 use anyhow::Context as _;
 use clap::Args;
 use futures_util::future::BoxFuture;
-use raft_core::offline::contents::BackupContents;
-use raft_core::{Node, Position};
+use raft_core::Node;
 use raft_core_ops::backup::catalogue::Content;
 use raft_core_ops::backup::trial::{self, Trial};
 
 use crate::application::Application;
 use crate::embedded::flags::DataDir;
 use crate::embedded::inspection::{Inspector, Subject};
-use crate::embedded::listing::{BackupFlags, print, show_running, warn_if_only_image};
-
-#[derive(Args)]
-pub(super) struct LogArgs {
-    /// Begin after this position, such as T2-I434.
-    #[arg(long, value_name = "POSITION")]
-    after: Option<Position>,
-    /// Do not apply the backup, as after a panic in `apply`. There are no replies then, and a
-    /// command appears again for each retry.
-    #[arg(long, requires = "backup")]
-    proposed: bool,
-    #[command(flatten)]
-    source: Source,
-}
+use crate::embedded::listing::{BackupFlags, LogArgs, print, show_running};
 
 #[derive(Args)]
 pub(super) struct DumpArgs {
     /// Print only this table, which has the name of its field.
     table: Option<String>,
     #[command(flatten)]
-    source: Source,
-}
-
-#[derive(Args)]
-struct Source {
-    #[command(flatten)]
     backup: BackupFlags,
     #[command(flatten)]
     data: DataDir,
 }
 
-impl LogArgs {
-    pub(super) async fn run(self, application: &dyn Application) -> anyhow::Result<()> {
-        let LogArgs { after, proposed, source } = self;
-        let program = application.program();
-        let Some(file) = source.backup.open(application.backup_content()).await? else {
-            return show_running(program, &source.data, Subject::Log { after }).await;
-        };
+pub(super) async fn log(application: &dyn Application, log: LogArgs) -> anyhow::Result<()> {
+    let proposals = |backup, after| application.proposals(backup, after);
+    let left = log.print(application.program(), application.backup_content(), proposals).await?;
+    let Some(file) = left else { return Ok(()) };
+    show_backup(application, &log.backup, &file.path, Subject::Log { after: log.after }).await
+}
 
-        warn_if_only_image(&file.path);
-        if proposed {
-            return print(program, application.proposals(BackupContents::open(&file.path)?, after))
-                .await;
-        }
-        Box::pin(source.show_backup(application, &file.path, Subject::Log { after })).await
+pub(super) async fn dump(application: &dyn Application, dump: DumpArgs) -> anyhow::Result<()> {
+    let subject = Subject::State { table: dump.table };
+    match dump.backup.open(application.backup_content()).await? {
+        Some(file) => show_backup(application, &dump.backup, &file.path, subject).await,
+        None => show_running(application.program(), &dump.data, subject).await,
     }
 }
 
-impl DumpArgs {
-    pub(super) async fn run(self, application: &dyn Application) -> anyhow::Result<()> {
-        let DumpArgs { table, source } = self;
-        let subject = Subject::State { table };
-        match source.backup.open(application.backup_content()).await? {
-            Some(file) => Box::pin(source.show_backup(application, &file.path, subject)).await,
-            None => show_running(application.program(), &source.data, subject).await,
-        }
-    }
-}
-
-impl Source {
-    async fn show_backup(
-        &self,
-        application: &dyn Application,
-        file: &Path,
-        subject: Subject,
-    ) -> anyhow::Result<()> {
-        let show = |trial| async {
-            let (node, inspector) = apply(application, trial).await?;
-            let printed = print(application.program(), inspector(subject)).await;
-            node.halt().await;
-            printed
-        };
-        trial::run(application.program(), file, &self.backup.room(), show).await
-    }
+async fn show_backup(
+    application: &dyn Application,
+    flags: &BackupFlags,
+    file: &Path,
+    subject: Subject,
+) -> anyhow::Result<()> {
+    let show = |trial| async {
+        let (node, inspector) = apply(application, trial).await?;
+        let printed = print(application.program(), inspector(subject)).await;
+        node.halt().await;
+        printed
+    };
+    Box::pin(trial::run(application.program(), file, &flags.room(), show)).await
 }
 
 /// Loads the backup of `backups --try-restore`.

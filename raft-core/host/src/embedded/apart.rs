@@ -44,11 +44,8 @@ pub(super) fn prefer_to(globals: &[Arg], mut command: Command) -> Command {
     for global in globals {
         let id = global.get_id();
         let has_id = command.get_arguments().any(|it| it.get_id() == id);
-        let has_name = command
-            .get_arguments()
-            .filter_map(Arg::get_long)
-            .any(|it| Some(it) == global.get_long());
-        if !has_id && has_name {
+        let is_namesake = |it: &Arg| it.get_long().is_some() && it.get_long() == global.get_long();
+        if !has_id && command.get_arguments().any(is_namesake) {
             command = keep_out(command, id.clone());
         } else if has_id && id == JSON && !matches!(global.get_action(), clap::ArgAction::SetTrue) {
             command = rename(command, id.clone());
@@ -71,9 +68,8 @@ pub(super) fn words(command: &Command, found: &ArgMatches) -> Vec<OsString> {
         match flag.get_long() {
             None => values.extend(given.map(OsString::from)),
             Some(long) if flag.get_action().takes_values() => {
-                flags.extend(
-                    given.map(|value| OsString::from_iter([format!("--{long}=").as_ref(), value])),
-                );
+                let name = OsString::from(format!("--{long}="));
+                flags.extend(given.map(|value| OsString::from_iter([&*name, value])));
             }
             Some(_) if matches!(found.try_get_one(&id), Ok(Some(&false))) => {}
             Some(long) => flags.push(format!("--{long}").into()),

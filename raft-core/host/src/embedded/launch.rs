@@ -16,6 +16,7 @@ use raft_core_ops::program::Program;
 use tokio::sync::OnceCell;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
+use tokio_util::sync::DropGuard;
 use tonic::service::Routes;
 
 use crate::embedded::admin::Additions;
@@ -51,6 +52,7 @@ pub(crate) struct Launched {
     pub(crate) replica: Arc<Replica>,
     stop_wait: Duration,
     has_lingered: OnceCell<()>,
+    _tasks: DropGuard,
 }
 
 impl<'a> Launch<'a> {
@@ -96,8 +98,8 @@ impl<'a> Launch<'a> {
         let applying = key_limits::apply_flags(Arc::clone(&replica));
         replica.tasks.spawn("key-limits", applying.then(|()| std::future::pending()));
 
-        let has_lingered = OnceCell::new();
-        Ok((Launched { replica, stop_wait: cluster.stop_wait, has_lingered }, own))
+        let (has_lingered, _tasks) = (OnceCell::new(), replica.tasks.stop.clone().drop_guard());
+        Ok((Launched { replica, stop_wait: cluster.stop_wait, has_lingered, _tasks }, own))
     }
 
     fn builder(&self) -> NodeBuilder {
@@ -153,11 +155,5 @@ impl Launched {
             Some(End::Refused(error)) => Err(error.into()),
             Some(End::Failed(why)) => Err(anyhow!("the node must be restarted: {why}")),
         }
-    }
-}
-
-impl Drop for Launched {
-    fn drop(&mut self) {
-        self.replica.tasks.cancel();
     }
 }

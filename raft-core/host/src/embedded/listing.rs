@@ -1,11 +1,12 @@
 //! Prints the lines of `log` and `dump`.
 
 use std::io::{ErrorKind, Write as _, stderr, stdout};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
 use futures_util::StreamExt as _;
+use raft_core::Position;
 use raft_core::offline::backup::verify_backup;
 use raft_core::offline::contents::BackupContents;
 use raft_core_ops::admin::query::{ANSWER_TIMEOUT, LocalNode, refusal};
@@ -61,6 +62,44 @@ impl BackupFlags {
     }
 }
 
+#[derive(Args)]
+pub(crate) struct LogArgs {
+    /// Begin after this position, such as T2-I434.
+    #[arg(long, value_name = "POSITION")]
+    pub(crate) after: Option<Position>,
+    /// Do not apply the backup, as after a panic in `apply`. There are no replies then, and a
+    /// command appears again for each retry.
+    #[arg(long, requires = "backup")]
+    proposed: bool,
+    #[command(flatten)]
+    pub(crate) backup: BackupFlags,
+    #[command(flatten)]
+    data: DataDir,
+}
+
+impl LogArgs {
+    /// Prints the log, unless that needs a backup to be applied, which it then returns.
+    pub(crate) async fn print(
+        &self,
+        program: Program,
+        content: ReadContent,
+        proposals: impl FnOnce(BackupContents, Option<Position>) -> Lines,
+    ) -> anyhow::Result<Option<PlainFile>> {
+        let Some(file) = self.backup.open(content).await? else {
+            show_running(program, &self.data, Subject::Log { after: self.after }).await?;
+            return Ok(None);
+        };
+        if verify_backup(&file.path).is_ok_and(|backup| backup.entries == 0) {
+            warning("this backup has a state and no commands; `backup --with-log` includes them");
+        }
+        if !self.proposed {
+            return Ok(Some(file));
+        }
+        print(program, proposals(BackupContents::open(&file.path)?, self.after)).await?;
+        Ok(None)
+    }
+}
+
 pub(crate) async fn show_running(
     program: Program,
     data: &DataDir,
@@ -77,12 +116,6 @@ pub(crate) async fn show_running(
         }
     });
     print(program, lines.await?.boxed()).await
-}
-
-pub(crate) fn warn_if_only_image(file: &Path) {
-    if verify_backup(file).is_ok_and(|backup| backup.entries == 0) {
-        warning("this backup has a state and no commands; `backup --with-log` includes them");
-    }
 }
 
 pub(crate) async fn print(program: Program, mut lines: Lines) -> anyhow::Result<()> {

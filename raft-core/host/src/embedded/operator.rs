@@ -20,10 +20,10 @@ use raft_core_ops::program::Program;
 use crate::embedded::apart;
 use crate::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
 use crate::embedded::error::{Error, report};
-use crate::embedded::flags::{ClusterFlags, DataDir};
+use crate::embedded::flags::ClusterFlags;
 use crate::embedded::inspection::{Inspector, Lines, Subject, lines_of, proposals, write_log};
 use crate::embedded::launch::{Launch, Started};
-use crate::embedded::listing::{BackupFlags, print, show_running, warn_if_only_image};
+use crate::embedded::listing::LogArgs;
 use crate::embedded::particulars::{self, content_of};
 use crate::embedded::running::Running;
 use crate::embedded::settings::{Settings, all_flags, is_setting};
@@ -59,19 +59,7 @@ enum Choice {
     Common(CommonCommand<ClusterFlags>),
     /// Print the applied commands, as lines of JSON.
     #[command(mut_arg("backup", |it| it.requires("proposed")))]
-    Log {
-        /// Begin after this position, such as T2-I434.
-        #[arg(long, value_name = "POSITION")]
-        after: Option<Position>,
-        #[command(flatten)]
-        backup: BackupFlags,
-        /// Do not apply the backup. There are no replies then, and a command appears again for each
-        /// retry.
-        #[arg(long, requires = "backup")]
-        proposed: bool,
-        #[command(flatten)]
-        data: DataDir,
-    },
+    Log(LogArgs),
 }
 
 impl Operator {
@@ -211,14 +199,10 @@ impl Operator {
                 let load = |trial| self.load(trial);
                 return command.run(&particulars::of(self.program, self.content), &load).await;
             }
-            Choice::Log { after, backup, data, .. } => match backup.open(self.content).await? {
-                None => show_running(self.program, &data, Subject::Log { after }).await?,
-                Some(file) => {
-                    warn_if_only_image(&file.path);
-                    let lines = (self.log_of_backup)(BackupContents::open(&file.path)?, after);
-                    print(self.program, lines).await?;
-                }
-            },
+            Choice::Log(log) => {
+                let left = log.print(self.program, self.content, self.log_of_backup).await?;
+                assert!(left.is_none(), "here, --backup requires --proposed");
+            }
         }
         Ok(ExitCode::SUCCESS)
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use raft_core_ops::cli::duration;
 
 pub(crate) struct Switch {
     pub(crate) long: &'static str,
@@ -130,7 +131,7 @@ pub(crate) fn common() -> Vec<Arg> {
         KEEP_REPLY_BYTES.size_arg(),
         BACKUP_URL.arg().value_name("URL"),
         BACKUP_RECIPIENTS.arg().value_name("PUBLIC_KEYS").action(ArgAction::Append),
-        BACKUP_LOG_EVERY.arg().value_name("TIME").value_parser(period),
+        BACKUP_LOG_EVERY.arg().value_name("TIME").value_parser(duration),
         SERVER_NAME.arg().value_name("DNS_NAME"),
     ]
 }
@@ -143,10 +144,6 @@ pub(crate) fn add_if_free(mut command: Command, flags: Vec<Arg>) -> Command {
         }
     }
     command
-}
-
-fn period(text: &str) -> Result<Duration, &'static str> {
-    raft_core_input::duration(text).ok_or("expected a time, such as 10s or 5min")
 }
 
 fn size(text: &str) -> Result<u64, &'static str> {

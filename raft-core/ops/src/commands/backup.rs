@@ -3,7 +3,6 @@
 use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -41,8 +40,8 @@ pub struct BackupArgs<T: Target> {
     #[command(flatten)]
     target: T,
     /// Maximum number of bytes to copy in a second, for example 20M. For a running member.
-    #[arg(long, value_name = "BYTES", conflicts_with = "whole_log")]
-    limit: Option<BytesFlag>,
+    #[arg(long, value_name = "BYTES", conflicts_with = "whole_log", value_parser = rate)]
+    limit: Option<u64>,
     /// Not needed: the backup of a stopped member always has its whole log.
     #[arg(long)]
     whole_log: bool,
@@ -59,17 +58,10 @@ pub struct BackupArgs<T: Target> {
     with_log: bool,
 }
 
-/// Number of bytes: `500k`, `20M`, `1G`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct BytesFlag(u64);
-
-impl FromStr for BytesFlag {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let bytes = raft_core_input::bytes(text).filter(|bytes| *bytes > 0);
-        bytes.map(Self).ok_or_else(|| format!("{text:?} is not a size such as 500k, 20M or 1G"))
-    }
+/// Parses a number of bytes: `500k`, `20M`, `1G`.
+fn rate(text: &str) -> Result<u64, String> {
+    let bytes = raft_core_input::bytes(text).filter(|bytes| *bytes > 0);
+    bytes.ok_or_else(|| format!("{text:?} is not a size such as 500k, 20M or 1G"))
 }
 
 impl<T: Target> BackupArgs<T> {
@@ -111,7 +103,6 @@ impl<T: Target> BackupArgs<T> {
             _ => Extent::Usual,
         };
         let from = target.data_dir()?;
-        let limit = limit.map(|BytesFlag(bytes)| bytes);
         let Made { summary: made, why_no_image } = match before {
             Some(_) => Made { summary: back_up_stopped(&from, &to, before)?, why_no_image: None },
             None => back_up(program, from, to.clone(), extent, limit, progress_bar(), warn)
@@ -198,10 +189,10 @@ mod tests {
             ("20M", 20_000_000),
             ("1G", 1_000_000_000),
         ] {
-            assert_eq!(text.parse(), Ok(BytesFlag(bytes)));
+            assert_eq!(rate(text), Ok(bytes));
         }
         for text in ["", "0", "M", "1.5M", "20Mb", "20kM", "-1"] {
-            assert!(text.parse::<BytesFlag>().is_err(), "{text}");
+            assert!(rate(text).is_err(), "{text}");
         }
     }
 }

@@ -13,6 +13,7 @@ use telegraph_proto::admin::{ChangeReply, ChangeRequest, Replacement};
 use crate::admin::departure::obstacle_to_restart;
 use crate::admin::overview::spare;
 use crate::cli::confirmation::IgnoredYes;
+use crate::cli::duration;
 use crate::cli::output::{
     change_as_json, line, print_change, print_members, readiness_code, result,
 };
@@ -70,10 +71,6 @@ pub struct ChangeArgs<T: Target> {
     /// Maximum time to wait for the change.
     #[arg(long, value_name = "TIME", default_value = "1m", value_parser = duration)]
     timeout: Duration,
-}
-
-fn duration(text: &str) -> Result<Duration, &'static str> {
-    raft_core_input::duration(text).ok_or("expected a time such as 250ms, 15s or 10min")
 }
 
 impl<T: Target> MemberCommand<T> {

@@ -15,6 +15,7 @@ use crate::backup::rewind::Rewound;
 use crate::backup::shelf::or_newest;
 use crate::backup::source::{doubt, room_for_copy};
 use crate::backup::trial::{self, Load};
+use crate::cli::duration;
 use crate::cli::output::{result, warning};
 use crate::clock::{stamp, unix_ms};
 use crate::commands::backup::describe;
@@ -30,17 +31,13 @@ pub struct TrialFlags {
     #[arg(id = TRY_RESTORE, long = "try-restore")]
     pub(super) try_restore: bool,
     /// Let --try-restore fail if the backup is older than this, such as 26h.
-    #[arg(long, value_name = "BACKUP_AGE", requires = TRY_RESTORE, value_parser = age)]
+    #[arg(long, value_name = "BACKUP_AGE", requires = TRY_RESTORE, value_parser = duration)]
     max_age: Option<Duration>,
     /// Let --try-restore fail if the last archived command is older than this, such as 2h.
-    #[arg(long, value_name = "BACKUP_AGE", requires = TRY_RESTORE, value_parser = age)]
+    #[arg(long, value_name = "BACKUP_AGE", requires = TRY_RESTORE, value_parser = duration)]
     max_log_age: Option<Duration>,
     #[command(flatten)]
     moment: MomentFlags,
-}
-
-fn age(text: &str) -> Result<Duration, &'static str> {
-    raft_core_input::duration(text).ok_or("expected a time such as 90min, 26h or 2d")
 }
 
 impl TrialFlags {
