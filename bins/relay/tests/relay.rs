@@ -4,7 +4,9 @@
 #[path = "shared/running.rs"]
 mod running;
 
-use crate::running::Running;
+use telegraph_service::testing::{Child, clean_command, eventually};
+
+use crate::running::{PROGRAM, Running};
 
 #[test]
 fn each_command_ends_with_its_code_and_errors_name_their_remedy() {
@@ -25,6 +27,24 @@ fn each_command_ends_with_its_code_and_errors_name_their_remedy() {
         assert!(ended.0 == code && ended.1.contains(words), "{line}: {ended:?}");
     }
     assert!(relay.directory.path().join("pages/telegraph-relay-serve.1").exists());
+}
+
+#[test]
+fn the_relay_outlasts_the_reader_of_its_log() {
+    let mut relay = Running::start("--log-format=pretty");
+    relay.process.terminate();
+
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let mut serve = clean_command(PROGRAM);
+    serve.args(["serve", "--key", "relay.key", "--listen", &relay.address, &relay.operations]);
+    let mut child = Child(serve.current_dir(&relay.directory).stderr(writer).spawn().unwrap());
+    eventually("it answers", || {
+        assert_eq!(child.try_wait().unwrap(), None);
+        (relay.ask("health").0 == 0).then_some(())
+    });
+    child.signal("TERM");
+    assert_eq!(child.wait_for_exit().code(), Some(0));
 }
 
 #[tokio::test]

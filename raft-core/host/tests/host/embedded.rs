@@ -136,6 +136,22 @@ async fn a_dropped_node_frees_its_directory() {
 }
 
 #[tokio::test]
+async fn a_start_claims_its_directory_before_the_node_does_and_a_failed_one_leaves_it_empty() {
+    let site = Site::new("memory");
+    let settings = Settings::default().set("dev", "true").set("data-dir", site.path("n0"));
+    let operator = operator();
+    // This stands for a store that is slow to open.
+    let starting = operator.start(settings.clone(), async |node| {
+        let second = operator.start(settings.clone(), |it| it.start::<Total>()).await;
+        assert!(second.unwrap_err().to_string().contains("in use by another node"));
+        assert!(site.path("n0/admin.sock").exists());
+        node.configure(|config| config.members.clear()).start::<Total>().await
+    });
+    assert_eq!(starting.await.unwrap_err().exit_code(), ExitCode::from(2));
+    assert_eq!(site.path("n0").read_dir().unwrap().count(), 0);
+}
+
+#[tokio::test]
 async fn a_wrong_setting_names_its_cause_and_creates_no_data() {
     let site = Site::new("memory");
     for (flag, value, words) in [

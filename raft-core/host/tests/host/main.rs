@@ -11,6 +11,7 @@ mod cluster;
 mod embedded;
 mod feed;
 mod fence;
+mod global_flags;
 mod import;
 mod inspection;
 mod limits;

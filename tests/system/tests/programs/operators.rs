@@ -1,9 +1,11 @@
-//! The operator's commands, from the same tables for the manager and for a hosted service.
+//! The operator's commands, from the same tables for manager, host and embedder.
 
+mod alike;
 mod archived_log;
 mod buckets;
 mod command_lines;
 mod commands;
 mod lost_volumes;
 mod offsite;
+mod panicking_log;
 mod site;

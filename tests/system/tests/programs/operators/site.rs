@@ -1,4 +1,4 @@
-//! Runs either program with the same command lines.
+//! Runs each program with the same command lines.
 
 use std::fs;
 use std::path::PathBuf;
@@ -15,6 +15,7 @@ use tempfile::TempDir;
 pub(super) enum Kind {
     Manager,
     Host,
+    Embedder,
 }
 
 /// A working directory with certificates, for the nodes `n0` to `n2`.
@@ -25,10 +26,19 @@ pub(super) struct Site {
     pub(super) rest: [String; 3],
 }
 
-/// Runs a test with both programs at once.
+/// Runs a test with manager and host at once.
 pub(super) fn with_both(test: fn(&Site)) {
+    with_each(&[Kind::Manager, Kind::Host], test);
+}
+
+/// Works like [`with_both`], and adds an embedder, which has no HTTP port.
+pub(super) fn with_all(test: fn(&Site)) {
+    with_each(&[Kind::Manager, Kind::Host, Kind::Embedder], test);
+}
+
+fn with_each(kinds: &[Kind], test: fn(&Site)) {
     std::thread::scope(|scope| {
-        for kind in [Kind::Manager, Kind::Host] {
+        for &kind in kinds {
             scope.spawn(move || test(&Site::new(kind)));
         }
     });
@@ -52,14 +62,25 @@ impl Site {
     }
 
     pub(super) fn variable(&self, name: &str) -> String {
-        format!("{}_{name}", self.either("TELEGRAPH", "SEATS"))
+        match self.kind {
+            Kind::Manager => format!("TELEGRAPH_{name}"),
+            Kind::Host => format!("SEATS_{name}"),
+            Kind::Embedder => format!("TALLY_{name}"),
+        }
     }
 
     /// Prepares a command, which goes to `n0` unless it names another data directory.
     pub(super) fn command(&self, line: &str) -> Command {
-        let program = built(self.either("telegraph-manager", "examples/seats"));
+        let program = built(match self.kind {
+            Kind::Manager => "telegraph-manager",
+            Kind::Host => "examples/seats",
+            Kind::Embedder => "examples/own_main",
+        });
         assert!(program.exists(), "run `cargo build --bins --examples` first");
         let mut command = clean_command(program);
+        if self.kind == Kind::Embedder && !line.starts_with("serve") {
+            command.arg("cluster");
+        }
         command.args(line.split_whitespace()).current_dir(&self.directory);
         command.env(self.variable("DATA_DIR"), "n0").env(self.variable("STOP_WAIT"), "0s");
         command.env(self.variable("MAX_ROUND_TRIP"), BUSY_ROUND_TRIP);
@@ -75,11 +96,15 @@ impl Site {
 
     /// Returns the settings of a node, without a way to find the others.
     pub(super) fn alone(&self, nth: usize, voters: usize) -> String {
-        format!(
+        let mut flags = format!(
             "--name n{nth} --data-dir n{nth} --advertise 127.0.0.1 --raft-listen {} \
-             --rest-listen {} --bootstrap-expect {voters}",
-            self.raft[nth], self.rest[nth]
-        )
+             --bootstrap-expect {voters}",
+            self.raft[nth]
+        );
+        if self.kind != Kind::Embedder {
+            flags += &format!(" --rest-listen {}", self.rest[nth]);
+        }
+        flags
     }
 
     pub(super) fn flags(&self, nth: usize, voters: usize) -> String {
