@@ -39,11 +39,11 @@ fn set_aside(data_dir: &Path) -> Result<(), OfflineError> {
 /// Logs an act. That never fails, so that a repair does not depend on the log.
 fn record(act: &Act, _: &Path, outcome: &str) -> Result<(), Status> {
     let Act { id, act: command, subject, uid, login_uid: login, .. } = act;
-    let message =
+    let text =
         if outcome == BEGUN { "an operator requests a change" } else { "the request has ended" };
     // An application's subscriber may panic when the reader of its log has gone.
     let _ = catch_unwind(|| {
-        tracing::info!(target: ADMIN_TARGET, command, subject, id, uid, login, outcome, "{message}");
+        tracing::info!(target: ADMIN_TARGET, command, subject, id, uid, login, outcome, "{text}");
     });
     Ok(())
 }
