@@ -33,7 +33,7 @@ pub(crate) fn without_quorum(program: Program, cluster: &ClusterStatus) -> Optio
     Some(format!(
         "Missing voters: {missing}. Bring them back with their data, which loses nothing. If they \
          are lost for good and no newer cluster has replaced this one, stop all {noun}s and run \
-         `{command} recover` on each survivor: see \
+         `{command} recover` on each survivor: follow \
          docs/operating/runbook.md#too-few-managers-are-left"
     ))
 }
