@@ -284,7 +284,7 @@ impl Engine {
             log: log.clone(),
             lost: parts.lost.clone(),
             heard: heard.clone(),
-            catch_up: CatchUp::new(config.max_round_trip()),
+            catch_up: CatchUp::new(config.max_round_trip() + config.heartbeat_interval),
             progress: Arc::clone(&progress),
             guards: Arc::clone(&parts.guards),
             observer: observer.clone(),

@@ -27,9 +27,6 @@ const LAG_FALLEN_BEHIND: Duration = Duration::from_secs(6);
 /// than a batch of a slow store.
 const HANGS_AFTER: Duration = Duration::from_secs(30);
 
-/// Number of committed entries that are no backlog yet: enough for a burst.
-const BURST_ENTRIES: u64 = 1000;
-
 /// Time after a long silence in which reports may be old ones, which have waited in the network.
 const STALE_FOR: Duration = Duration::from_millis(500);
 
@@ -57,8 +54,9 @@ pub(crate) struct Standing {
 /// Compares the reports of leaders with what this node has applied.
 #[derive(Debug)]
 pub(crate) struct CatchUp {
-    /// Added to all times, because distant members hear of each other less often.
-    round_trip: Duration,
+    /// Added to all times, because members that are distant, or have slow heartbeats, hear of each
+    /// other less often.
+    allowance: Duration,
     state: Mutex<State>,
 }
 
@@ -86,8 +84,8 @@ struct Goal {
 
 impl CatchUp {
     /// Creates the record of a node that has just started, and so has not caught up.
-    pub(crate) fn new(round_trip: Duration) -> CatchUp {
-        CatchUp { round_trip, state: Mutex::default() }
+    pub(crate) fn new(allowance: Duration) -> CatchUp {
+        CatchUp { allowance, state: Mutex::default() }
     }
 
     /// Records a report, at a moment when this node has `applied` so much.
@@ -103,8 +101,8 @@ impl CatchUp {
         };
 
         let previous = state.reported_at.replace(now);
-        if previous.is_some_and(|at| now - at > LAG_FALLEN_BEHIND + self.round_trip) {
-            state.stale_until = Some(now + STALE_FOR + self.round_trip);
+        if previous.is_some_and(|at| now - at > LAG_FALLEN_BEHIND + self.allowance) {
+            state.stale_until = Some(now + STALE_FOR + self.allowance);
         }
         if state.stale_until.is_none_or(|until| now >= until) {
             state.add_goal(now);
@@ -116,15 +114,17 @@ impl CatchUp {
     pub(crate) fn standing(&self, applied: Position) -> Standing {
         let mut state = self.lock();
         self.judge(&mut state, applied);
+        // A node that lags may only lack the entries.
+        let stands = state.stands_at.is_some_and(|(_, since)| since.elapsed() > HANGS_AFTER);
         Standing {
             has_caught_up: state.has_caught_up,
-            hangs: state.stands_at.is_some_and(|(_, since)| since.elapsed() > HANGS_AFTER),
+            hangs: stands && state.has_caught_up,
             committed: state.newest.committed,
         }
     }
 
     fn judge(&self, state: &mut State, applied: Position) {
-        let fallen_behind = LAG_FALLEN_BEHIND + self.round_trip;
+        let fallen_behind = LAG_FALLEN_BEHIND + self.allowance;
         while let Some(goal) = state.goals.front() {
             if goal.index <= applied.index {
                 state.current_at = Some(goal.at);
@@ -139,11 +139,12 @@ impl CatchUp {
         let has_earlier_terms = applied.term >= state.newest.term;
         if lag > fallen_behind {
             state.has_caught_up = false;
-        } else if lag <= LAG_CAUGHT_UP + self.round_trip && has_earlier_terms {
+        } else if lag <= LAG_CAUGHT_UP + self.allowance && has_earlier_terms {
             state.has_caught_up = true;
         }
 
-        if state.newest.committed.saturating_sub(applied.index) <= BURST_ENTRIES {
+        // Any backlog counts, because a leader adds little to that of a slow state machine.
+        if state.newest.committed <= applied.index {
             state.stands_at = None;
         } else if state.stands_at.is_none_or(|(index, _)| index != applied.index) {
             state.stands_at = Some((applied.index, Instant::now()));
@@ -236,8 +237,8 @@ mod tests {
     async fn a_state_machine_that_stands_before_a_backlog_hangs_even_if_all_others_do() {
         let node = caught_up().await;
         let hangs = |index| node.standing(Position { term: 1, index }).hangs;
-        verdicts(&node, 60, |_| [1010, 10, 10]).await;
-        assert!(!hangs(10), "a burst is no backlog");
+        verdicts(&node, 60, |_| [10, 10, 10]).await;
+        assert!(!hangs(10), "it has nothing to do");
 
         verdicts(&node, 60, |second| [9000, 10 + second / 20, 10 + second / 20]).await;
         assert!(!hangs(12), "it is slow, but moves");

@@ -12,8 +12,9 @@ impl Node {
     ///
     /// A node has caught up once it has applied what the leader had committed and applied at most
     /// three seconds ago. It has fallen behind when that was more than six seconds ago. Both times
-    /// grow by [`max_round_trip`](Node::max_round_trip). Never restart a node for being unready,
-    /// because catching up takes as long as the state and the network demand.
+    /// grow by [`max_round_trip`](Node::max_round_trip) and the interval of heartbeats. Never
+    /// restart a node for being unready, because catching up takes as long as the state and the
+    /// network demand.
     ///
     /// A successful read is no substitute: a node with a new disk answers reads before it has the
     /// vote of its [predecessor](Node::predecessor), and stopping another then loses the quorum.
