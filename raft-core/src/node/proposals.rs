@@ -63,9 +63,9 @@ impl Node {
     ///
     /// The stream applies back-pressure: at most 4,096 commands are in flight, and nothing is
     /// proposed while the outcomes are not polled. A command that is refused because too many
-    /// others are in flight is retried until its `timeout` has passed. Commands that are in flight
-    /// at the same time may be applied in any order. If the returned stream is dropped, commands in
-    /// flight may still be applied.
+    /// others are in flight is retried until a quarter of its `timeout` or one second is left.
+    /// Commands that are in flight at the same time may be applied in any order. If the returned
+    /// stream is dropped, commands in flight may still be applied.
     pub fn propose_stream<S>(
         &self,
         commands: S,
