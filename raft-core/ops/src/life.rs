@@ -33,7 +33,7 @@ use tonic::transport::server::UdsConnectInfo;
 use crate::admin::rivals::Neighbourhood;
 use crate::admin::status::{self, Describe};
 use crate::admin::{departure, observations, socket};
-use crate::backup::plan::BackupPlan;
+use crate::backup::plan::{BackupPlan, WATCH};
 use crate::backup::schedule::Notice;
 use crate::certs::tls::TlsError;
 use crate::http::listener::Listener;
@@ -149,7 +149,7 @@ impl Life {
         if !self.backups.is_empty() {
             let making =
                 self.backups.clone().run(self.node.clone(), self.tasks.clone(), name, report);
-            self.tasks.spawn("backup-watch", making);
+            self.tasks.spawn(WATCH, making);
         }
     }
 

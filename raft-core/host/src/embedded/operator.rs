@@ -122,7 +122,8 @@ impl Operator {
 
     /// Starts a node, which then forms or joins its cluster in the background. `start` gets the
     /// configured builder, and starts your state machine with it. It may tune the builder, but must
-    /// leave its directory, addresses and gRPC services as they are.
+    /// leave its directory, addresses and gRPC services as they are. That directory already exists,
+    /// and has the socket that tells operators of the start.
     ///
     /// # Errors
     /// If the settings are wrong, before any data is changed, and if `start` fails.

@@ -1,14 +1,22 @@
 //! Nodes within this process, on a runtime of one thread, with their settings in code.
 
+use std::path::PathBuf;
 use std::pin::pin;
 use std::process::ExitCode;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use futures_util::future::poll_immediate;
+use raft_core::membership::Member;
+use raft_core::offline::Restore;
 use raft_core::{Config, Context, Node, StateMachine};
 use raft_core_host::embedded::{Operator, Settings};
+use raft_core_ops::admin::socket;
+use raft_core_ops::program::Program;
 use raft_core_redb::{MachineError, RedbMachine, Store, Table};
 use serde::{Deserialize, Serialize};
+use telegraph_proto::admin::DescribeManagerRequest;
+use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_test_support::{BUSY_ROUND_TRIP, PATIENCE, until};
 
 use crate::support::Site;
@@ -88,6 +96,42 @@ async fn an_imported_state_is_held_like_any_restored_one() {
     let alone = operator().start(settings(&site, 0), |it| it.start::<Total>()).await.unwrap();
     assert_eq!(alone.node().propose(&2, PATIENCE).await.unwrap().value, 42);
     assert!(alone.node().node().is_upgrade_finished());
+}
+
+#[tokio::test]
+async fn the_early_socket_hinders_no_restore_and_its_clients_reach_the_started_node() {
+    let site = Site::new("memory");
+    let (backup, data_dir) = (site.path("first.backup"), PathBuf::from(site.path("n0")));
+    raft_core::import::state(Total(40), &backup).unwrap();
+    let members = vec![Member::new(1, format!("{}:17000", site.ip))];
+    let as_n0 = Restore { data_dir: data_dir.clone(), node_id: 1, members, attempt: 0 };
+    let program = Program {
+        name: "notes",
+        command: "notes",
+        noun: "node",
+        authority: "",
+        on_failed_rollback: |_, _| {},
+    };
+
+    let client = OnceLock::new();
+    let describe = async || {
+        let mut client: AdminServiceClient<_> = client.get().cloned().unwrap();
+        client.describe_manager(DescribeManagerRequest::default()).await
+    };
+    let running = operator()
+        .start(settings(&site, 0), async |builder| {
+            let channel = socket::channel(&data_dir, program).await.unwrap();
+            client.set(AdminServiceClient::new(channel)).unwrap();
+            assert!(describe().await.unwrap_err().message().contains("is starting"));
+
+            raft_core::offline::restore(backup.as_ref(), &as_n0).unwrap();
+            builder.start::<Total>().await
+        })
+        .await
+        .unwrap();
+
+    until("an answer on the first channel", async || describe().await.is_ok()).await;
+    assert_eq!(running.node().propose(&2, PATIENCE).await.unwrap().value, 42);
 }
 
 #[tokio::test]

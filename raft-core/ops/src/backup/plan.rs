@@ -21,6 +21,9 @@ use crate::http::client_threads::ClientThreads;
 use crate::program::Program;
 use crate::tasks::Tasks;
 
+/// Name of the task that runs [`BackupPlan::run`].
+pub(crate) const WATCH: &str = "backup-watch";
+
 /// Name of the observation about encryption, and of its failure.
 const ENCRYPTION: &str = "encryption";
 
@@ -221,9 +224,11 @@ impl BackupPlan {
         }
 
         let requests = self.locations().map(|archive| async {
+            // The watch owns the threads of the other tasks, so they end with it.
+            let needed = [archive.tasks().backups, WATCH];
             tokio::select! {
                 outcome = archive.shared.request() => outcome,
-                why = tasks.end_of(|it| it.task == archive.tasks().backups) => Err(why),
+                why = tasks.end_of(|it| needed.contains(&it.task)) => Err(why),
             }
         });
         let outcomes = join_all(requests).await;

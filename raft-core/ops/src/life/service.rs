@@ -188,6 +188,10 @@ impl<S: Served> AdminService for Admin<S> {
             async { Ok(LogFilter { filter: Some(log_filter::set(given).map_err(refused)?) }) };
         match given {
             Some(filter) => life.act(&request, "log-level", filter).run(setting).await,
+            // A manager with another program's subscriber shows no filter, where others refuse.
+            None if self.admit_owner()?.accounts().is_ok() => {
+                Ok(Response::new(setting.await.unwrap_or_else(|_: Status| LogFilter::default())))
+            }
             None => setting.await.map(Response::new),
         }
     }
@@ -269,7 +273,13 @@ impl<S: Served> ClockService for Admin<S> {
         let life = self.owner_life()?;
         let (node, noun) = (&life.node, self.program.noun);
         let accepting = async {
-            if node.log_time().is_none_or(|time| time.gap_ms < 1000) {
+            let Some(time) = node.log_time() else {
+                return Err(refused(format!(
+                    "no clock jump is known: this {noun} has not heard the log time from a leader \
+                     yet; see `status`"
+                )));
+            };
+            if time.gap_ms < 1000 {
                 return Err(refused(format!(
                     "no clock jump is known: log time is not behind this {noun}'s clock, so there \
                      is nothing to accept"

@@ -12,10 +12,11 @@ use raft_core::error::StartError;
 use raft_core::offline::rejoin;
 use raft_core_disk::{Disk as _, FileLock, RealDisk};
 use tokio::net::UnixListener;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::spawn_blocking;
+use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::Status;
 use tonic::service::Routes;
-use tonic::transport::{Error, Server};
+use tonic::transport::Server;
 
 use crate::admin::query::NotServing;
 use crate::admin::socket::{self, SOCKET};
@@ -28,7 +29,8 @@ pub struct Starting {
     data_dir: PathBuf,
     /// Missing if another process has the socket, or if the disk is full.
     listener: Option<Arc<UnixListener>>,
-    answering: JoinSet<Result<(), Error>>,
+    /// Ends the answers, and closes their connections so that clients reach the started node.
+    answering: Option<DropGuard>,
     /// Locks the directory itself, because the node takes its own lock only later. Some file
     /// systems cannot do that.
     _claim: io::Result<Option<FileLock>>,
@@ -54,21 +56,23 @@ impl Starting {
         // Sockets are made only under the claim, so none can appear after this look.
         let is_free = socket::channel(&data_dir, program).await.is_err_and(|it| it.is_absent());
         let listener = is_free.then(|| socket::listen(&data_dir)).and_then(Result::ok);
-        let mut answering = JoinSet::new();
+        let ended = CancellationToken::new();
         if let Some(listener) = listener.clone() {
             let status =
                 Status::unavailable(NotServing::Starting { noun: program.noun }.to_string());
             let all_calls = Router::new().fallback(async move || status.into_http::<Body>());
             let server = Server::builder().add_routes(all_calls.into());
-            answering.spawn(server.serve_with_incoming(socket::connections(listener)));
+            let (callers, ended) = (socket::connections(listener), ended.clone().cancelled_owned());
+            tokio::spawn(server.serve_with_incoming_shutdown(callers, ended));
         }
+        let answering = Some(ended.drop_guard());
         Ok(Starting { data_dir, listener, answering, _claim: claim })
     }
 
     /// Hands the socket to the started node, without a gap. Fails if no socket can be made.
     pub fn finish(mut self, life: &Life, services: Routes) -> io::Result<()> {
         socket::forget_removal(&self.data_dir);
-        self.answering.abort_all();
+        drop(self.answering.take());
         // The node has locked the directory by now, so no other process loses its socket here.
         let listener = self.listener.take().map_or_else(|| socket::listen(&self.data_dir), Ok)?;
         life.serve(listener, services);

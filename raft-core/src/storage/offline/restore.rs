@@ -151,7 +151,10 @@ fn check_empty(data_dir: &Path) -> Result<(), OfflineError> {
     };
     for entry in entries {
         let entry = entry.map_err(|source| OfflineError::io(data_dir, source))?;
-        if entry.file_name() != LOST_AND_FOUND {
+        // A socket holds no data. That of the operator's commands is there before its node starts.
+        let kind = entry.file_type().map_err(|source| OfflineError::io(data_dir, source))?;
+        let may_hold_data = kind.is_file() || kind.is_dir() || kind.is_symlink();
+        if may_hold_data && entry.file_name() != LOST_AND_FOUND {
             let why = "is not empty; restore into a new or empty directory";
             return Err(OfflineError::refused(data_dir, why));
         }
