@@ -3,6 +3,7 @@
 use std::any::Any;
 use std::cell::Cell;
 use std::fmt;
+use std::io::Write as _;
 use std::panic::{self, AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
 
@@ -86,14 +87,14 @@ pub(crate) fn catching<T>(
 
 /// Reports a panic in `apply` before the previous hook runs. With `panic = "abort"`, or a hook that
 /// exits, there is no later chance, and a buffered log line would be lost.
-#[expect(clippy::print_stderr, reason = "the panic's own message goes there")]
 pub(crate) fn install_panic_hook() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
         let previous = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             if let Some(report) = ApplyPanic::on_this_thread(info.payload()) {
-                eprintln!("raft-core: {report}");
+                // On a closed pipe, `eprintln!` would panic here, and so abort the process.
+                let _ = writeln!(std::io::stderr(), "raft-core: {report}");
             }
             previous(info);
         }));
