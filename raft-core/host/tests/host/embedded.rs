@@ -135,6 +135,18 @@ async fn the_early_socket_hinders_no_restore_and_its_clients_reach_the_started_n
 }
 
 #[tokio::test]
+async fn a_node_starts_in_a_directory_that_its_wrapper_has_locked() {
+    let site = Site::new("memory");
+    std::fs::create_dir(site.path("n0")).unwrap();
+    let wrapper = std::fs::File::open(site.path("n0")).unwrap();
+    wrapper.lock().unwrap();
+
+    let running = operator().start(settings(&site, 0), |it| it.start::<Total>()).await.unwrap();
+    ready(running.node()).await;
+    assert_eq!(operator().run_with(&settings(&site, 0), ["health"]).await, ExitCode::SUCCESS);
+}
+
+#[tokio::test]
 async fn imported_tables_reach_a_later_member_whose_removal_ends_it() {
     let site = Site::new("memory");
     let file = site.path("first.backup");

@@ -45,7 +45,11 @@ impl Starting {
             let _ = RealDisk.create_dir(&data_dir);
         }
         let claim = File::open(&data_dir).and_then(FileLock::new);
-        if let Ok(None) = claim {
+        let is_claimed_by_another = matches!(claim, Ok(None));
+        let is_absent = socket::channel(&data_dir, program).await.is_err_and(|it| it.is_absent());
+        // A claim without a socket may be that of a wrapper such as `flock`, and then the node's
+        // own lock decides.
+        if is_claimed_by_another && !is_absent {
             return Err(StartError::Locked { path: data_dir }.into());
         }
         if rejoin::is_interrupted(&data_dir) {
@@ -53,8 +57,8 @@ impl Starting {
             spawn_blocking(move || set_aside(&data_dir)).await??;
         }
 
-        // Sockets are made only under the claim, so none can appear after this look.
-        let is_free = socket::channel(&data_dir, program).await.is_err_and(|it| it.is_absent());
+        // Sockets are made only under the claim, so none has appeared since the look.
+        let is_free = is_absent && !is_claimed_by_another;
         let listener = is_free.then(|| socket::listen(&data_dir)).and_then(Result::ok);
         let ended = CancellationToken::new();
         if let Some(listener) = listener.clone() {
