@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::poll_immediate;
 use raft_core::membership::Member;
-use raft_core::offline::Restore;
+use raft_core::offline::restore::Restore;
 use raft_core::{Config, Context, Node, StateMachine};
 use raft_core_host::embedded::{Operator, Settings};
 use raft_core_ops::admin::socket;
@@ -124,7 +124,7 @@ async fn the_early_socket_hinders_no_restore_and_its_clients_reach_the_started_n
             client.set(AdminServiceClient::new(channel)).unwrap();
             assert!(describe().await.unwrap_err().message().contains("is starting"));
 
-            raft_core::offline::restore(backup.as_ref(), &as_n0).unwrap();
+            raft_core::offline::restore::restore(backup.as_ref(), &as_n0).unwrap();
             builder.start::<Total>().await
         })
         .await
