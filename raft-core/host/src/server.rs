@@ -132,7 +132,7 @@ impl Server {
         let on_wait = || {
             tracing::warn!(
                 "delaying the stop, because the quorum needs this node; bring the other voters \
-                 back, or signal again to stop now"
+                 back, or let them catch up, or signal again to stop now"
             );
         };
         tokio::select! {

@@ -55,7 +55,10 @@ impl<N> Running<N> {
 }
 
 fn report_delay() {
-    tracing::warn!("the stop waits while the quorum needs this node; bring the other voters back");
+    tracing::warn!(
+        "the stop waits while the quorum needs this node; bring the other voters back, or \
+         let them catch up"
+    );
 }
 
 impl<N> fmt::Debug for Running<N> {
