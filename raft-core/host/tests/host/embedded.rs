@@ -1,6 +1,5 @@
 //! Nodes within this process, on a runtime of one thread, with their settings in code.
 
-use std::path::PathBuf;
 use std::pin::pin;
 use std::process::ExitCode;
 use std::sync::OnceLock;
@@ -101,7 +100,7 @@ async fn an_imported_state_is_held_like_any_restored_one() {
 #[tokio::test]
 async fn the_early_socket_hinders_no_restore_and_its_clients_reach_the_started_node() {
     let site = Site::new("memory");
-    let (backup, data_dir) = (site.path("first.backup"), PathBuf::from(site.path("n0")));
+    let (backup, data_dir) = (site.path("first.backup"), site.path("n0"));
     raft_core::import::state(Total(40), &backup).unwrap();
     let members = vec![Member::new(1, format!("{}:17000", site.ip))];
     let as_n0 = Restore { data_dir: data_dir.clone(), node_id: 1, members, attempt: 0 };

@@ -1,47 +1,18 @@
 //! Three processes that get more writes than they can apply are restarted one after the other.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use futures_util::future::join_all;
-use raft_core::membership::Role;
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 use telegraph_test_support::until;
 
+use crate::program::{NOTE_TIME, SLOW_LEADER};
 use crate::support::{Node, Site};
-
-/// Variable that makes the program's leader slow.
-const SLOW_LEADER: &str = "SLOW_LEADER";
-
-/// Time that it then takes for a note. Followers take none, so they can catch up.
-const NOTE_TIME: Duration = Duration::from_millis(100);
 
 /// Number of callers of each node. Those of two nodes have more work than fits into the timeout.
 const CALLERS: usize = 12;
-
-static IS_SLOW: AtomicBool = AtomicBool::new(false);
-
-/// In the program: lets [`take_time`] know whether the node leads.
-pub(crate) fn follow_role(node: &raft_core::Node) {
-    if std::env::var_os(SLOW_LEADER).is_some() {
-        let mut status = node.watch_status();
-        tokio::spawn(async move {
-            while status.changed().await.is_ok() {
-                IS_SLOW.store(status.borrow().role == Role::Leader, Ordering::Relaxed);
-            }
-        });
-    }
-}
-
-/// In the program: delays a note.
-pub(crate) fn take_time() {
-    if IS_SLOW.load(Ordering::Relaxed) {
-        std::thread::sleep(NOTE_TIME);
-    }
-}
 
 /// Notes by what their callers were told. Those with an unknown outcome are in no list.
 #[derive(Default)]

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use raft_core::command::Protocol;
+use raft_core::membership::Role;
 use raft_core::query::Queries;
 use raft_core::{Context, StateMachine};
 use raft_core_host::axum::routing::get;
@@ -14,6 +16,14 @@ use raft_core_host::{Caller, Host, HostBuilder, Service};
 use raft_core_redb::{MachineError, RedbMachine, RedbQueries, Table};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+/// Variable that makes the program's leader slow.
+pub(crate) const SLOW_LEADER: &str = "SLOW_LEADER";
+
+/// Time that it then takes for a note. Followers take none, so they can catch up.
+pub(crate) const NOTE_TIME: Duration = Duration::from_millis(100);
+
+static IS_SLOW: AtomicBool = AtomicBool::new(false);
 
 #[derive(Serialize, Deserialize, JsonSchema)]
 enum Command {
@@ -103,7 +113,7 @@ impl StateMachine for InMemory {
         while note == "held" && std::path::Path::new("hold").exists() {
             std::thread::sleep(Duration::from_millis(10));
         }
-        crate::overload::take_time();
+        take_time();
         self.0.push(note);
         Reply::Count(self.0.len() as u64)
     }
@@ -162,7 +172,7 @@ where
             None => builder.keep_old_rules(flags.old_rules).never_votes(flags.stays_learner),
         })
         .routes(move |node, _| {
-            crate::overload::follow_role(node.node());
+            follow_role(node.node());
             Router::new().route("/add", add(node)).route("/who", get(who)).route("/hang", hang())
         })
         .public_routes(move |_, flags| {
@@ -188,4 +198,23 @@ fn main() {
         ),
     };
     std::process::exit((0..=u8::MAX).find(|it| ExitCode::from(*it) == code).unwrap().into());
+}
+
+/// Lets [`take_time`] know whether the node leads.
+fn follow_role(node: &raft_core::Node) {
+    if std::env::var_os(SLOW_LEADER).is_some() {
+        let mut status = node.watch_status();
+        tokio::spawn(async move {
+            while status.changed().await.is_ok() {
+                IS_SLOW.store(status.borrow().role == Role::Leader, Ordering::Relaxed);
+            }
+        });
+    }
+}
+
+/// Delays a note.
+fn take_time() {
+    if IS_SLOW.load(Ordering::Relaxed) {
+        std::thread::sleep(NOTE_TIME);
+    }
 }
