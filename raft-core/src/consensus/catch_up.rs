@@ -23,8 +23,8 @@ const LAG_CAUGHT_UP: Duration = Duration::from_secs(3);
 /// Lag from which a node has fallen behind. It outlasts an election or a hiccup of a disk.
 const LAG_FALLEN_BEHIND: Duration = Duration::from_secs(6);
 
-/// Time without progress in which a state machine with a backlog counts as hanging. It is far longer
-/// than a batch of a slow store.
+/// Time without progress in which a state machine with a backlog counts as hanging. It is far
+/// longer than a batch of a slow store.
 const HANGS_AFTER: Duration = Duration::from_secs(30);
 
 /// Time after a long silence in which reports may be old ones, which have waited in the network.
