@@ -56,6 +56,8 @@ pub async fn run<T, F: Future<Output = Result<T>>>(
         tls: Some(generate_authority(program)?.issue(&[])?),
         snapshot_after_entries: ALL,
         snapshot_after_bytes: ALL,
+        // It would only warn of elections, which a sole member never loses.
+        disk_check: false,
         ..Config::default()
     };
     let backup = backup.to_owned();
