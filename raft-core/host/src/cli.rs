@@ -6,10 +6,14 @@ mod token;
 use std::ffi::OsString;
 use std::io::stderr;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{ArgMatches, FromArgMatches as _, Subcommand};
 use raft_core_ops::cli::output;
 use tracing::Level;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::application::Application;
 use crate::cli::inspect::DumpArgs;
@@ -47,8 +51,9 @@ pub(crate) fn run(application: &dyn Application, arguments: &[OsString]) -> Exit
         let matches = sources::parse_with_file(definition(application), arguments)?;
         let runtime = tokio::runtime::Runtime::new()?;
         let ended = runtime.block_on(Box::pin(dispatch(application, &matches)));
-        // A thread that hangs on a dead disk must not keep the process alive.
-        runtime.shutdown_background();
+        // A thread that hangs on a dead disk must not keep the process alive. The others are
+        // joined, because glibc can crash when it detaches a thread that is just ending.
+        runtime.shutdown_timeout(Duration::from_secs(1));
         ended
     };
     attempt().unwrap_or_else(|error| report(application.program().name, &error))
@@ -89,11 +94,11 @@ async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Re
     let (program, serve) = (application.program(), all.subcommand_matches("serve"));
     if serve.is_none() {
         let log = tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false);
-        let _ = log
-            .with_max_level(Level::WARN)
-            .with_writer(stderr)
-            .log_internal_errors(false)
-            .try_init();
+        // The node of a trial has no leadership to lose.
+        let shown = Targets::new()
+            .with_default(Level::WARN)
+            .with_target("raft_core::node::monitor::blocked_runtime", LevelFilter::OFF);
+        let _ = log.with_writer(stderr).log_internal_errors(false).finish().with(shown).try_init();
     }
     match Command::from_arg_matches(all)? {
         Command::Serve(it) => {

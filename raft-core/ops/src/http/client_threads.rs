@@ -3,7 +3,8 @@
 //! Requests read the state, which may wait for the disk, and strangers decide how many there are.
 //! On shared threads, heartbeats between nodes would queue behind them until a leader is deposed.
 
-use std::io;
+use std::sync::mpsc;
+use std::{io, thread};
 
 use tokio::runtime::{Builder, Handle, Runtime};
 
@@ -35,9 +36,14 @@ impl ClientThreads {
 
 impl Drop for ClientThreads {
     fn drop(&mut self) {
-        // An ordinary drop blocks, and panics in an async task.
-        if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_background();
+        let Some(runtime) = self.runtime.take() else { return };
+
+        // An ordinary drop blocks, and panics in an async task, so another thread does it. That
+        // joins the threads. glibc can crash when it detaches one that is just ending.
+        let (hand_over, handed) = mpsc::channel();
+        let _ = thread::Builder::new().spawn(move || drop(handed.recv()));
+        if let Err(unsent) = hand_over.send(runtime) {
+            unsent.0.shutdown_background();
         }
     }
 }
