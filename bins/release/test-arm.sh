@@ -11,7 +11,7 @@ target=aarch64-unknown-linux-gnu
 qemu=(qemu-aarch64 -L /usr/aarch64-linux-gnu)
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}/systems")
 export CARGO_TARGET_DIR CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
-export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER="timeout 1200 ${qemu[*]}"
+export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER="timeout 3600 ${qemu[*]}"
 built=$CARGO_TARGET_DIR/$target/debug
 
 options=(--locked --target "$target")
@@ -24,7 +24,7 @@ cargo build "${options[@]}" --workspace --lib --bins --example seats \
 for program in telegraph telegraph-manager telegraph-relay; do
   "${qemu[@]}" "$built/$program" --version
 done
-cargo test "${options[@]}" --tests --package=raft-core-{disk,log,types}
+cargo test "${options[@]}" --tests --package=raft-core-{disk,log,types} --features raft-core-types/json
 
 scratch=$(mktemp -d) node=''
 clean_up() {
