@@ -58,6 +58,8 @@ pub async fn run<T, F: Future<Output = Result<T>>>(
         snapshot_after_bytes: ALL,
         // It would only warn of elections, which a sole member never loses.
         disk_check: false,
+        // Nobody calls it, and the default would warn of a low limit of open files.
+        max_connections: 8,
         ..Config::default()
     };
     let backup = backup.to_owned();
