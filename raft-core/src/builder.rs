@@ -193,8 +193,8 @@ impl NodeBuilder {
     }
 
     /// Declares that the application looks at its own store only after [`Node::wait_for_read`] or
-    /// [`Node::applied`], and that nobody waits for a side effect of `apply`. Typed state machines
-    /// are always treated in this way.
+    /// [`Node::applied`], and that nobody waits for a side effect of `apply`. A state in memory and
+    /// tables are always treated in this way.
     ///
     /// Until somebody first reads, subscribes or watches the status on this node, it then needs
     /// fewer messages as a follower, and may apply the last of frequent commands 10 ms late.
@@ -205,9 +205,11 @@ impl NodeBuilder {
 
     /// Starts although this build [replies differently](crate::error::ChangedReply) to commands up
     /// to a position. **Results that callers were told then change.** The environment variable
-    /// `RAFT_ACCEPT_CHANGED_REPLIES` does the same without a new build.
+    /// `RAFT_ACCEPT_CHANGED_REPLIES` does the same without a new build, and
+    /// `RAFT_ACCEPT_CHANGED_BUILDS` covers
+    /// [a whole rollout](crate::guide::evolution#if-a-build-is-refused).
     pub fn accept_changed_replies(mut self, upto: Position) -> NodeBuilder {
-        self.options.accept_changed_replies = Some(upto);
+        self.options.accept_changed_replies.upto = Some(upto);
         self
     }
 

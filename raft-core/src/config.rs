@@ -106,7 +106,8 @@ pub struct Config {
     /// the minimum. A leader proposes commands of a version only once every voter can read it. A
     /// node stops when it encounters a committed command of a higher version than its own.
     /// [`NodeBuilder::start`](crate::NodeBuilder::start) sets it to
-    /// [`StateMachine::VERSION`](crate::StateMachine::VERSION).
+    /// [`StateMachine::VERSION`](crate::StateMachine::VERSION). If it is 1, the version of a
+    /// [`Declaration`](crate::state_machine::Declaration) takes its place.
     pub readable_version: u32,
     /// Number of entries after which a snapshot is written; default 50,000. The size of the chunks
     /// in which it is sent is fixed (`storage/snapshot/chunk.rs`).

@@ -115,6 +115,7 @@ use crate::storage::replies::ReplyStoreParts;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::offer::SnapshotOffers;
 use crate::telemetry::observer::Observer;
+use crate::types::changed_reply::AcceptedChanges;
 use crate::types::status::{Status, StatusSummary};
 
 /// Components from which an engine is assembled.
@@ -131,8 +132,8 @@ pub(crate) struct EngineParts {
     pub(crate) snapshots: SnapshotDir,
     /// What the reply store needs, if the machine is typed.
     pub(crate) replies: Option<ReplyStoreParts>,
-    /// Position up to which a replay may change replies.
-    pub(crate) accepted: Option<Position>,
+    /// Changes of replies that a replay may make.
+    pub(crate) accepted: AcceptedChanges,
     /// Files of the data directory.
     pub(crate) files: DataFiles,
     /// Identifies this executable and its state machine.

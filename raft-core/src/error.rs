@@ -105,9 +105,13 @@ pub enum StartError {
     )]
     Engine(Box<dyn StdError + Send + Sync>),
     /// The types of this build cannot read the stored data, which is unchanged and not damaged.
-    #[error("cannot start this build, because the types differ from the stored data: {0}")]
+    #[error(
+        "cannot start this build, because the types differ from the stored data: {0}. Nothing is \
+         changed, so the previous build still starts"
+    )]
     Schema(#[from] SchemaChange),
-    /// A replay of the log by this build would change a reply. The state is unchanged.
+    /// A replay of the log by this build would change a reply. The previous build finds the state
+    /// unchanged, or rebuilds a store of the application's own.
     #[error("cannot start this build: {0}")]
     ChangedReply(#[from] ChangedReply),
     /// The state machine holds data that the data directory cannot rebuild. It is unchanged.
@@ -173,8 +177,9 @@ pub enum ReadError {
     /// This replica is [fenced](crate::guide::operations#diverged-replicas).
     #[error(
         "this replica is fenced, because its replies or its state have differed from a majority's; \
-         use another node. To rebuild it, keep its files, and replace it by a node with an empty \
-         data directory while the others have a quorum"
+         use another node. To rebuild it, stop it while the others have a quorum, and move its \
+         data directory aside, and its store too if that lies elsewhere. Then start the same build \
+         with an empty data directory"
     )]
     Fenced,
 }

@@ -28,8 +28,10 @@
 #[doc = include_str!("../docs/cluster.md")]
 pub mod cluster {}
 
+/// [diverged-replicas]: crate::guide::operations#diverged-replicas
 /// [guarantees]: crate::guide::guarantees
 /// [older-releases]: crate::guide::operations#older-releases
+/// [replacing-a-node]: crate::guide::operations#replacing-a-node
 ///
 #[doc = include_str!("../docs/evolution.md")]
 pub mod evolution {}
@@ -72,6 +74,7 @@ pub mod internals {}
 /// [NodeBuilder::leader_priority]: crate::NodeBuilder::leader_priority
 /// [adding-a-field-such-as-created_at]: crate::guide::evolution#adding-a-field-such-as-created_at
 /// [evolution]: crate::guide::evolution
+/// [if-a-build-is-refused]: crate::guide::evolution#if-a-build-is-refused
 /// [slow-and-large-states]: crate::guide::guarantees#slow-and-large-states
 /// [storing-json]: crate::guide::recipes#storing-json
 /// [upgrade notes]: crate::guide#other-documents

@@ -235,6 +235,7 @@ pub mod metric {
     pub use crate::node::health::{StorageHealth, StoredVersions};
     pub use crate::runtime::task_errors::TaskErrors;
     pub use crate::telemetry::metrics::build::{build, set_build};
+    pub use crate::types::build_id::BuildId;
 }
 
 /// Reads by remote clients; see the [guide](guide::queries).

@@ -126,13 +126,20 @@ pub trait OnDiskStateMachine: Send + 'static {
         Ok(false)
     }
 
+    /// Declares the protocol of a store that applies each entry with [`Entry::apply_typed`]. That
+    /// gives it the [guards](Declaration) of a typed service. By default, it has none of them.
+    fn declaration(&self) -> Option<Declaration> {
+        None
+    }
+
     /// Declares the types of a machine that encodes with [`codec`](crate::command::codec). The node
     /// then checks them against its data and the other members. Such a machine must read commands
     /// with [`Entry::decode`], and typed callers expect each reply within a
     /// [`TypedReply`](crate::command::TypedReply). [`Entry::apply_typed`] does both. Called once,
-    /// before the start. By default, nothing is checked.
+    /// before the start. The default is the types of the
+    /// [`declaration`](OnDiskStateMachine::declaration), which also guards the replies.
     fn types(&self) -> Option<Types> {
-        None
+        self.declaration().map(|declared| declared.types)
     }
 
     /// Returns the command that the leader is to propose next, and when; as
@@ -191,10 +198,10 @@ pub trait OnDiskStateMachine: Send + 'static {
         None
     }
 
-    /// Describes a typed machine of raft-core or raft-core-redb.
+    /// Describes a typed machine.
     #[doc(hidden)]
     fn typed_support(&self) -> Option<Arc<TypedSupport>> {
-        None
+        self.declaration().map(|declared| declared.support)
     }
 
     /// Returns the records of a state that this build cannot use, and which `records` leaves out.
@@ -221,6 +228,31 @@ pub trait OnDiskStateMachine: Send + 'static {
     #[doc(hidden)]
     fn state_checksums(&self) -> Vec<u64> {
         Vec::new()
+    }
+}
+
+/// The commands, replies and version of a store of your own, which
+/// [`OnDiskStateMachine::declaration`] returns. With it, a node does the following:
+///
+/// - It checks the [types](crate::guide::evolution) against its data and the other members.
+/// - It reads commands up to the version, unless
+///   [`Config::readable_version`](crate::Config::readable_version) names another one than 1.
+/// - It stores the replies in its data directory and in backups, and
+///   [refuses a build](crate::guide::evolution#if-a-build-is-refused) whose replay would change
+///   one. The refused build may have written to the store, so the next start rebuilds that.
+/// - It compares its replies with those of members that run another build.
+#[derive(Clone, Debug)]
+pub struct Declaration {
+    pub(crate) types: Types,
+    pub(crate) support: Arc<TypedSupport>,
+}
+
+impl Declaration {
+    /// Overrides refusals of edited types, as
+    /// [`StateMachine::ACCEPTED_CHANGES`](crate::StateMachine::ACCEPTED_CHANGES) does.
+    #[must_use]
+    pub fn accepting(self, digests: &'static [&'static str]) -> Declaration {
+        Declaration { types: self.types.accepting(digests), ..self }
     }
 }
 

@@ -16,6 +16,7 @@
 pub(crate) mod applied_command;
 pub(crate) mod assembly;
 pub(crate) mod blocked_timers;
+pub(crate) mod build_id;
 pub(crate) mod changed_reply;
 pub(crate) mod checked_types;
 pub(crate) mod formation_veto;

@@ -2,7 +2,7 @@
 # Runs a hosted service under faults and an operator's commands. Needs strace, and what nemesis.sh needs.
 #
 #   hosted.sh [FIRST [COUNT]]   runs COUNT seeds (1) from FIRST (1) on, NEMESIS_JOBS (3) at a time
-#   hosted.sh --find-bugs       must find two faults of release 0.1.1 and two of 0.1.2, or those of RELEASE
+#   hosted.sh --find-bugs       must find five faults of the releases 0.1.1 to 0.1.3, or those of RELEASE
 #   hosted.sh --upgrade         upgrades from the newest release, or RELEASE, and rolls back under load
 #   hosted.sh --kills SEED N    kills nodes N times, while their tables are flushed all the time
 #   hosted.sh --power-losses SEED N    does the same with power losses, and needs /dev/fuse
@@ -58,12 +58,14 @@ finds() {
 if [[ ${1:-} == --find-bugs ]]; then
   given=${NEMESIS_PROGRAM:-}
   [[ -z $given ]] || : "${RELEASE:=c4f96467}"
-  for release in ${RELEASE:-c4f96467 ef5b0b60}; do
+  for release in ${RELEASE:-c4f96467 ef5b0b60 cbcf5e5f}; do
     use_program "${given:-$(tests/compatibility/build-release.sh "$release")/programs/examples/numbers}"
     # The disks of these failures are not worth keeping.
     if [[ $release == c4f9646* ]]; then
       TMPDIR=$work finds restore-beside-cluster 'two clusters acknowledge writes'
       TMPDIR=$work finds backups 'lacks acknowledged writes'
+    elif [[ $release == cbcf5e5* ]]; then
+      TMPDIR=$work finds changed-empty-node 'is \(lost\|doubled\)'
     else
       TMPDIR=$work finds changed-apply 'is \(lost\|doubled\)'
       TMPDIR=$work finds lost-directories 'a cluster that nobody has created'

@@ -28,6 +28,8 @@ mod tables {
     mod member;
     mod office;
     mod ordinary_types;
+    mod other_builds;
+    mod own_store;
     mod panics;
     mod persistent_map;
     mod power;

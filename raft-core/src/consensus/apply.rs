@@ -9,6 +9,7 @@ pub(crate) mod history;
 pub(crate) mod imported;
 pub(crate) mod kept_store;
 pub(crate) mod machine;
+pub(crate) mod other_builds;
 pub(crate) mod preload;
 pub(crate) mod progress;
 pub(crate) mod recovery;
@@ -20,6 +21,7 @@ mod skipped;
 pub(crate) mod snapshot_build;
 pub(crate) mod term_gaps;
 mod transaction;
+mod trial;
 
 #[cfg(test)]
 mod tests;
@@ -27,6 +29,7 @@ pub(crate) mod volume;
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _};
@@ -36,7 +39,7 @@ use tokio::time::Instant;
 
 use crate::consensus::apply::batch::{BatchError, DecidedBatch, NewerVersion};
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
-use crate::consensus::apply::history::{Sums, add_commands, add_replies, add_states};
+use crate::consensus::apply::history::{Sums, add_commands, add_portable, add_replies, add_states};
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::progress::Progress;
 use crate::consensus::apply::replay_check::ReplayCheck;
@@ -234,10 +237,14 @@ impl Applier {
         answer_repeats(&self.progress, &mut decided, &responders).await;
 
         add_replies(&mut sums, &replies, self.machine.typed.as_deref());
+        add_portable(&mut sums, &decided.entries, &replies, self.machine.typed.as_deref());
         add_states(&mut sums, &states);
         self.progress.add_sums(sums, last.index, &self.observer);
         self.engine_state.sessions.keep(&sessions, &replies);
         self.progress.skipped().keep(skipped);
+        if let Some(command) = decided.entries.iter().rfind(|entry| !entry.enables_strict_mode) {
+            self.progress.last_command.store(command.position.index, Ordering::Relaxed);
+        }
 
         // The new position wakes readers and subscribers, who rely on all of the above. Callers
         // come after it, so that their next read on this node includes their write.

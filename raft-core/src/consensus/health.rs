@@ -7,6 +7,7 @@ use raft_core_types::position::Position;
 use crate::consensus::Engine;
 use crate::consensus::apply::kept_store::KeptStore;
 use crate::consensus::catch_up::{Report, Standing};
+use crate::types::build_id::BuildId;
 
 impl Engine {
     /// Takes a step of the audit (`apply/audit.rs`), as the leader.
@@ -58,6 +59,11 @@ impl Engine {
         }
         let logged = self.log.store().state().last.map(|last| last.index);
         logged > self.progress.applied.borrow().map(|last| last.index)
+    }
+
+    /// Returns this node's build, unless its program is unknown.
+    pub(crate) fn build(&self) -> Option<BuildId> {
+        self.progress.history.build()
     }
 
     /// Returns whether the log lacks entries that it once had.

@@ -2,7 +2,8 @@
 //! that is refused has neither voted, served nor written a snapshot.
 //!
 //! Until the replay has passed, its changes to the state and to the stored replies are provisional.
-//! The previous build thus finds both as it left them.
+//! The previous build thus finds both as it left them, or rebuilds a store of the application's own
+//! (`apply/trial.rs`).
 
 use std::io;
 use std::sync::Arc;
@@ -25,6 +26,7 @@ use crate::runtime::fatal_error::FatalError;
 use crate::runtime::tasks::blocking;
 use crate::storage::replies::earlier::EarlierReplies;
 use crate::storage::replies::{ReplyStore, ReplyStoreParts};
+use crate::types::changed_reply::AcceptedChanges;
 
 pub(super) struct Replay {
     machine: Machine,
@@ -38,7 +40,7 @@ impl Replay {
     pub(super) async fn prepare(
         machine: &Machine,
         replies: Option<ReplyStoreParts>,
-        accepted: Option<Position>,
+        accepted: AcceptedChanges,
     ) -> Result<Replay, StartError> {
         let machine = machine.clone();
         let (Some(parts), Some(typed)) = (replies, machine.typed.clone()) else {

@@ -7,6 +7,7 @@ use raft_core_types::schema::Schema;
 
 use crate::node::Node;
 use crate::runtime::task_errors::TaskErrors;
+use crate::types::build_id::BuildId;
 
 /// Condition of a node's disk and data, as [`Node::storage_health`] returns it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -70,6 +71,12 @@ impl Node {
     #[must_use]
     pub fn fence_reason(&self) -> Option<String> {
         self.running.engine.guards().fence.reason()
+    }
+
+    /// Returns the id of the running build, unless the program's file cannot be read.
+    #[must_use]
+    pub fn build_id(&self) -> Option<BuildId> {
+        self.running.engine.build()
     }
 
     /// Returns the versions in this node's data; `None` unless its state machine is typed.

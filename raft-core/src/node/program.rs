@@ -22,8 +22,14 @@ pub fn checksum() -> u32 {
     })
 }
 
+/// Opens the file that this process runs. An upgrade may have put another one at its path, which
+/// only Linux lets us get around.
+fn open() -> io::Result<File> {
+    File::open("/proc/self/exe").or_else(|_| File::open(std::env::current_exe()?))
+}
+
 fn read() -> io::Result<u32> {
-    let mut file = File::open(std::env::current_exe()?)?;
+    let mut file = open()?;
     let (mut block, mut checksum) = (vec![0; BLOCK_BYTES], 0);
     loop {
         match file.read(&mut block)? {

@@ -15,6 +15,7 @@ use crate::config::{Config, require};
 use crate::consensus::apply::attached::Attached;
 use crate::consensus::apply::history::History;
 use crate::consensus::apply::machine::Machine;
+use crate::consensus::apply::other_builds::OwnBuild;
 use crate::consensus::guards::Guards;
 use crate::consensus::log_clock::LogClock;
 use crate::consensus::{Engine, EngineParts};
@@ -46,7 +47,8 @@ use crate::state_machine::OnDiskStateMachine;
 use crate::transport::channels::Channels;
 use crate::transport::listener::{self, ConnectionLimits};
 use crate::transport::socket::Socket;
-use crate::types::changed_reply::ACCEPT_VARIABLE;
+use crate::types::build_id::BuildId;
+use crate::types::changed_reply::{AcceptedChanges, BUILDS_VARIABLE, POSITION_VARIABLE};
 use crate::types::membership::MemberRecord;
 use crate::types::start_options::StartOptions;
 use crate::types::status::{Role, Status};
@@ -60,8 +62,10 @@ pub(crate) async fn start(
     options: StartOptions,
 ) -> Result<Running, StartError> {
     // The settings come first, so that a mistake in them changes no file.
+    let config = with_declared_version(config, &*machine);
     config.validate()?;
-    let options = StartOptions { accept_changed_replies: accepted_changes(&options)?, ..options };
+    let accept_changed_replies = accepted_changes(options.accept_changed_replies.upto)?;
+    let options = StartOptions { accept_changed_replies, ..options };
     let mut config = with_effective_heartbeat(config);
 
     let storage = open_storage(&config, &environment, machine.types()).await?;
@@ -208,15 +212,24 @@ impl Starting {
         let typed = machine.typed.as_deref();
         let saved_gap_ms = clock_gap::read(files);
         let floor = TimeFloor::read(files).unwrap_or_default();
+        let build = OwnBuild {
+            id: (storage.program != 0).then(|| BuildId(storage.build(typed))),
+            form: typed.and_then(|typed| typed.portable_checksum.as_ref()?.form()),
+            accepted: options.accept_changed_replies.clone(),
+        };
+        if let Some(build) = build.id {
+            tracing::info!(%build, "opening the state");
+        }
+        let history = History::new(program_and_types(storage), members.registry.process());
 
         EngineParts {
             log: Arc::clone(&storage.log),
             machine: machine.clone(),
             lost: storage.lost.clone(),
-            history: History::new(program_and_types(storage), members.registry.process()),
+            history: history.of_build(build),
             snapshots: storage.snapshots.clone(),
             replies: typed.map(|typed| storage.reply_store(typed, options.keep_reply_bytes)),
-            accepted: options.accept_changed_replies,
+            accepted: options.accept_changed_replies.clone(),
             files: files.clone(),
             build: storage.build(typed),
             keep_log_bytes: options.keep_log_bytes,
@@ -238,7 +251,8 @@ impl Starting {
         let engine = Engine::start(&self.config, self.engine_parts(machine, members)).await?;
 
         // The engine cannot see who reads a store of the application's own.
-        if machine.typed.is_none() && !self.options.reads_through_node {
+        let is_own_store = machine.typed.as_ref().is_none_or(|typed| typed.is_own_store);
+        if is_own_store && !self.options.reads_through_node {
             engine.note_reader();
         }
 
@@ -278,14 +292,30 @@ fn start_founding(running: &Running) {
     }
 }
 
-/// Returns the position up to which replies may change, if the operator has named one.
-fn accepted_changes(options: &StartOptions) -> Result<Option<Position>, StartError> {
-    let variable = std::env::var_os(ACCEPT_VARIABLE).unwrap_or_default();
-    let text = variable.to_string_lossy().trim().trim_matches(['"', '\'']).to_uppercase();
-    let named = text.parse().ok();
-    let is_valid = text.is_empty() || named.is_some();
-    require(is_valid, ACCEPT_VARIABLE, "must be a position such as T1-I112")?;
-    Ok(named.max(options.accept_changed_replies))
+/// Lets a declared version take the place of the default.
+fn with_declared_version(config: Config, machine: &dyn OnDiskStateMachine) -> Config {
+    match machine.declaration() {
+        Some(declared) if config.readable_version == 1 => {
+            Config { readable_version: declared.support.version, ..config }
+        }
+        _ => config,
+    }
+}
+
+/// Returns the changes of replies that the operator accepts, by variables or up to `upto`.
+fn accepted_changes(upto: Option<Position>) -> Result<AcceptedChanges, StartError> {
+    let read = |name| std::env::var_os(name).unwrap_or_default().to_string_lossy().into_owned();
+
+    let text = read(POSITION_VARIABLE).trim().trim_matches(['"', '\'']).to_uppercase();
+    let named: Option<Position> = text.parse().ok();
+    let why = format!("must be a position such as T1-I112; builds belong in {BUILDS_VARIABLE}");
+    require(text.is_empty() || named.is_some(), POSITION_VARIABLE, &why)?;
+
+    let builds = BuildId::parse_list(&read(BUILDS_VARIABLE));
+    let why = "must list builds as the refusal names them, such as 1a2b3c4d,5e6f7a8b";
+    require(builds.is_some(), BUILDS_VARIABLE, why)?;
+
+    Ok(AcceptedChanges { upto: named.max(upto), builds: builds.unwrap_or_default() })
 }
 
 /// Returns a number that is equal for replicas whose checksums can be compared, or 0 if the program

@@ -236,6 +236,9 @@ metrics! {
     replica_fenced: Gauge = Gauge::default();
         "replica_fenced"
         "1 while this replica answers no caller, because it has differed from a majority."
+    builds_differ: Gauge = Gauge::default();
+        "builds_differ"
+        "1 once this replica has replied differently than a leader that runs another build."
     tail_cut_bytes: Gauge = Gauge::default();
         "wal_tail_cut_bytes"
         "Bytes of a torn write cut off the log at start."

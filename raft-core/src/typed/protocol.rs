@@ -1,7 +1,7 @@
 //! The commands and replies of a typed service, wherever it keeps its state.
 
 use std::error::Error;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use raft_core_types::codec::{self, Undecodable, Unencodable, Variants};
@@ -13,7 +13,7 @@ use raft_core_types::typed_reply::TypedReply;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::state_machine::{Entry, MachineError};
+use crate::state_machine::{Declaration, Entry, MachineError};
 use crate::typed::image;
 use crate::typed::state_machine::StateMachine;
 use crate::types::blocked_timers::{Blockage, BlockedTimers};
@@ -26,7 +26,7 @@ use crate::types::typed_support::TypedSupport;
 ///
 /// A store of your own can implement it too, to be called through a
 /// [`Handle`](crate::command::Handle). It must then apply each entry with
-/// [`Entry::apply_typed`].
+/// [`Entry::apply_typed`], and should return a [`Declaration`].
 pub trait Protocol: 'static {
     /// Command that clients propose.
     type Command: Serialize + DeserializeOwned + Send + Sync + 'static;
@@ -102,11 +102,23 @@ impl Entry {
     }
 }
 
+impl Declaration {
+    /// Declares the commands and replies of `P`. `version` is the highest one that
+    /// [`Protocol::command_version`] returns in this build, and begins at 1.
+    #[must_use]
+    pub fn of<P: Protocol>(version: u32) -> Declaration {
+        let support = TypedSupport { is_own_store: true, ..TypedSupport::new::<P>(version, true) };
+        let types = Types::new::<P::Command, P::Reply, _>(version, P::read_command);
+        Declaration { types, support: Arc::new(support) }
+    }
+}
+
 impl TypedSupport {
     /// Describes a service. Its types are traced only if it `checks_types`.
     #[must_use]
     pub fn new<P: Protocol>(version: u32, checks_types: bool) -> TypedSupport {
         let reply_checksum = checks_types.then(Checksum::for_type::<P::Reply>);
+        let portable_checksum = reply_checksum.clone().map(Checksum::without_json);
         TypedSupport {
             name: std::any::type_name::<P>(),
             version,
@@ -114,6 +126,8 @@ impl TypedSupport {
             command_variants: variants::<P::Command>(checks_types),
             reply_variants: variants::<P::Reply>(checks_types),
             reply_checksum: reply_checksum.unwrap_or_else(Checksum::unchecked),
+            portable_checksum: portable_checksum.filter(|it| it.form().is_some()),
+            is_own_store: false,
             recode_reply: |reply| Some(TypedReply::<P::Reply>::decode(reply).ok()?.encode()),
             reply_form: checks_types.then_some(StoredForm::of::<P::Reply>),
             image_checksum: |_| None,

@@ -1,8 +1,8 @@
 //! Settings of a [`NodeBuilder`](crate::NodeBuilder) that the exhaustive `Config` cannot take.
 
 use raft_core_types::limits::NESTING_LEVELS;
-use raft_core_types::position::Position;
 
+use crate::types::changed_reply::AcceptedChanges;
 use crate::types::formation_veto::FormationVeto;
 
 /// Each field is documented at the builder's method of the same name.
@@ -19,7 +19,7 @@ pub(crate) struct StartOptions {
     pub(crate) max_query_streams: u16,
     pub(crate) keep_log_bytes: u64,
     pub(crate) keep_reply_bytes: u64,
-    pub(crate) accept_changed_replies: Option<Position>,
+    pub(crate) accept_changed_replies: AcceptedChanges,
 }
 
 impl Default for StartOptions {
@@ -36,7 +36,7 @@ impl Default for StartOptions {
             max_query_streams: 32,
             keep_log_bytes: 0,
             keep_reply_bytes: 256_000_000,
-            accept_changed_replies: None,
+            accept_changed_replies: AcceptedChanges::default(),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! What the engine and the test kit know about a typed state machine, in memory or on redb.
+//! What the engine and the test kit know about a typed state machine: one in memory, on redb, or a
+//! store of the application's own that has declared its protocol.
 
 use std::fmt;
 use std::sync::OnceLock;
@@ -32,6 +33,11 @@ pub struct TypedSupport {
     pub(crate) command_variants: Variants,
     pub(crate) reply_variants: Variants,
     pub(crate) reply_checksum: Checksum,
+    /// Sums replies for a comparison with other builds; `None` if their type is not wholly known.
+    pub(crate) portable_checksum: Option<Checksum>,
+    /// Whether the application wrote the store. It may then read it unseen, and the store can
+    /// neither undo a trial nor be filled from the source of an import.
+    pub(crate) is_own_store: bool,
     /// Decodes a reply and encodes it again, which gives it the form that this build writes.
     pub(crate) recode_reply: fn(&[u8]) -> Option<Bytes>,
     /// Traces the type of the replies, if that is allowed.
@@ -53,9 +59,7 @@ pub struct TypedSupport {
 impl TypedSupport {
     /// Returns a checksum of an encoded reply, whatever the order of its maps.
     pub(crate) fn checksum_of_reply(&self, reply: &[u8]) -> u64 {
-        reply
-            .split_first()
-            .map_or(0, |(kind, body)| self.reply_checksum.of(body) ^ u64::from(*kind))
+        checksum_of_reply(&self.reply_checksum, reply)
     }
 
     /// Returns whether this build's reply means the same as the one that another build has stored.
@@ -93,6 +97,11 @@ impl TypedSupport {
             None => text,
         }
     }
+}
+
+/// Returns the checksum of an encoded `TypedReply`, given that of the type within it.
+pub(crate) fn checksum_of_reply(checksum: &Checksum, reply: &[u8]) -> u64 {
+    reply.split_first().map_or(0, |(kind, body)| checksum.of(body) ^ u64::from(*kind))
 }
 
 fn is_unencodable(reply: &[u8]) -> bool {

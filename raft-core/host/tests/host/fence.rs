@@ -30,6 +30,9 @@ async fn a_node_that_has_lost_a_row_serves_nobody_until_it_is_rebuilt_or_overrid
         async || matches!(site.run(&doctor), (1, text) if text.contains("its state after the")),
     )
     .await;
+    let advice = site.run("status --data-dir n0").1;
+    let cure = "move its data directory aside, and its store too if that lies elsewhere";
+    assert!(advice.contains(cure) && advice.contains("Then start build "), "{advice}");
     site.ends("backup file --data-dir n2", 0, "not to restore it");
     site.ends("backups file", 0, "FENCED");
     assert_eq!(send(wrong.get("/readyz")).await.0, 503);
@@ -42,6 +45,6 @@ async fn a_node_that_has_lost_a_row_serves_nobody_until_it_is_rebuilt_or_overrid
 
     assert_eq!(site.start(2, 3, "--no-fence").ready().await.notes().await, json!([]));
     site.variables.clear();
-    fs::remove_dir_all(site.path("n2")).unwrap();
+    fs::rename(site.path("n2"), site.path("aside")).unwrap();
     assert_eq!(site.start(2, 3, "").ready().await.notes().await, json!(["lost"]));
 }

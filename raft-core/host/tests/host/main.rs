@@ -6,6 +6,7 @@
 mod busy;
 mod calls;
 mod catching_up;
+mod changed_builds;
 mod clients;
 mod cluster;
 mod embedded;

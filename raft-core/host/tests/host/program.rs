@@ -23,6 +23,9 @@ pub(crate) const SLOW_LEADER: &str = "SLOW_LEADER";
 /// Time that it then takes for a note. Followers take none, so they can catch up.
 pub(crate) const NOTE_TIME: Duration = Duration::from_millis(100);
 
+/// Variable that names a note which `apply` then refuses.
+pub(crate) const REFUSES: &str = "REFUSES";
+
 static IS_SLOW: AtomicBool = AtomicBool::new(false);
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -88,6 +91,10 @@ struct Flags {
     never_votes: Option<String>,
 }
 
+fn is_refused(note: &str) -> bool {
+    std::env::var(REFUSES).is_ok_and(|refused| refused == note)
+}
+
 fn without_state(command: Command) -> Reply {
     match command {
         Command::Echo(text) => Reply::Text(text),
@@ -110,6 +117,9 @@ impl StateMachine for InMemory {
             self.0.clear();
         }
         let Command::Add(note) = command else { return without_state(command) };
+        if is_refused(&note) {
+            return Reply::Done;
+        }
         while note == "held" && std::path::Path::new("hold").exists() {
             std::thread::sleep(Duration::from_millis(10));
         }
@@ -135,6 +145,9 @@ impl RedbMachine for InTables {
 
     fn apply(&mut self, command: Command, _: &Context) -> Result<Reply, MachineError> {
         let Command::Add(note) = command else { return Ok(without_state(command)) };
+        if is_refused(&note) {
+            return Ok(Reply::Done);
+        }
         let count = self.notes.iter().count() as u64 + 1;
         if std::env::var("LOSES").as_ref() != Ok(&note) {
             self.notes.insert(&count, &note)?;

@@ -9,8 +9,8 @@ use futures_util::future::join_all;
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::{Value, json};
 use telegraph_test_support::{
-    BUSY_ROUND_TRIP, PATIENCE, Process, UNSETTLED, assert_no_crash, retry, this_test_program,
-    until, until_some,
+    BUSY_ROUND_TRIP, PATIENCE, Process, UNSETTLED, assert_no_crash, clean_command, retry, until,
+    until_some,
 };
 use tempfile::TempDir;
 
@@ -23,6 +23,8 @@ pub(crate) struct Site {
     pub(crate) ip: Ipv4Addr,
     pub(crate) token: String,
     pub(crate) variables: Vec<(&'static str, &'static str)>,
+    /// The executable of the next commands and nodes.
+    pub(crate) program: PathBuf,
 }
 
 pub(crate) struct Node {
@@ -76,7 +78,8 @@ impl Site {
         let [_, second, third, fourth] = getrandom::u32().unwrap().to_le_bytes();
         let (ip, directory) =
             ([127, second | 1, third, fourth & 254].into(), TempDir::new().unwrap());
-        let mut site = Site { directory, store, ip, token: String::new(), variables: vec![] };
+        let (token, program) = (String::new(), std::env::current_exe().unwrap());
+        let mut site = Site { directory, store, ip, token, variables: vec![], program };
         site.ok(&format!("certs init --host {ip}"));
         site.token =
             site.ok("token add all --allow commands,queries,changes,metrics --tokens tokens");
@@ -88,7 +91,7 @@ impl Site {
     }
 
     pub(crate) fn command(&self, arguments: &str) -> Command {
-        let mut command = this_test_program();
+        let mut command = clean_command(&self.program);
         command
             .args(["--exact", "program::main", "--ignored", "--nocapture"])
             .current_dir(&self.directory);

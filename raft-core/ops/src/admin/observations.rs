@@ -26,6 +26,7 @@ pub fn of(node: &Node, program: Program) -> Vec<Check> {
         log_time(node, program),
         certificate(node, program),
         timers(node),
+        build(node),
         rollback(node),
         versions(node),
         fence(node, program),
@@ -100,6 +101,13 @@ fn certificate(node: &Node, Program { command, .. }: Program) -> Option<Check> {
     Some(Check { name: "certificate".into(), is_met: false, detail })
 }
 
+/// Shows the id by which a refusal or a difference of replies names the build of a typed service.
+fn build(node: &Node) -> Option<Check> {
+    let version = node.stored_versions()?.build;
+    let detail = format!("{}, of VERSION {version}", node.build_id()?);
+    Some(Check { name: "build".into(), is_met: true, detail })
+}
+
 fn rollback(node: &Node) -> Option<Check> {
     let StoredVersions { build, commands, snapshot, .. } =
         node.stored_versions().filter(|it| it.build > 1)?;
@@ -130,11 +138,14 @@ fn versions(node: &Node) -> Option<Check> {
 }
 
 fn fence(node: &Node, Program { command, noun, .. }: Program) -> Option<Check> {
+    let reason = node.fence_reason()?;
+    let build = node.build_id().map_or("the same build".into(), |build| format!("build {build}"));
     let detail = format!(
-        "{}. Usual causes are a changed `apply` and the order of a HashMap. The majority may be \
-         wrong, so keep this data directory, and start the {noun} with an empty one. If a rollback \
-         is still possible, first end it with `{command} backup FILE --snapshot` at the leader",
-        node.fence_reason()?
+        "{reason}. Usual causes are a changed `apply` and the order of a HashMap. The majority may \
+         be wrong, so delete nothing: stop the {noun}, and move its data directory aside, and its \
+         store too if that lies elsewhere. Then start {build} with an empty data directory. If a \
+         rollback is still possible, first end it with `{command} backup FILE --snapshot` at the \
+         leader"
     );
     Some(Check { name: FENCE.into(), is_met: false, detail })
 }

@@ -43,7 +43,9 @@ async fn a_fix_is_refused_unless_it_depends_on_the_version_and_the_old_build_los
     let change = change_in(alone(path).start::<InMemory<FIXED>>().await);
     assert_eq!([change.position, change.last], [sales[1], sales[3]]);
     assert_eq!([&*change.stored, &change.replayed], [r#"{"Seat":1}"#, r#""Invalid""#]);
-    assert_eq!(change_in(alone(path).start::<InMemory<FIXED, 2>>().await), change);
+    let again = change_in(alone(path).start::<InMemory<FIXED, 2>>().await);
+    assert_eq!((again.position, again.last), (change.position, change.last));
+    assert_eq!((again.stored, again.replayed), (change.stored, change.replayed));
     assert_eq!(stored_replies(path), replies);
     assert_eq!(in_memory::<BUGGY>(path).await, SOLD);
 

@@ -1,4 +1,5 @@
-//! Connects a state machine to its node: passes the lineage id in, and its wake-ups out.
+//! Connects a state machine to its node: passes the lineage id in, and its wake-ups out. It also
+//! marks a store of the application's own during a trial.
 
 use std::io::Read;
 use std::sync::Arc;
@@ -7,6 +8,7 @@ use bytes::Bytes;
 use raft_core_types::member::ClusterId;
 use tokio::sync::watch;
 
+use crate::consensus::apply::trial;
 use crate::identity::cluster_line::NO_CLUSTER;
 use crate::runtime::applying::applying;
 use crate::state_machine::{
@@ -22,6 +24,11 @@ pub(crate) struct Attached<L> {
     lineage: L,
     is_notified: bool,
     wake_ups: watch::Sender<Option<WakeUp>>,
+    typed: Option<Arc<TypedSupport>>,
+    /// Whether each write sets the mark of a trial.
+    marks_writes: bool,
+    /// Whether one has done so.
+    is_marked: bool,
 }
 
 impl<L> Attached<L>
@@ -34,7 +41,16 @@ where
         lineage: L,
     ) -> (Attached<L>, watch::Receiver<Option<WakeUp>>) {
         let (wake_ups, receiver) = watch::channel(None);
-        (Attached { machine, lineage, is_notified: false, wake_ups }, receiver)
+        let attached = Attached {
+            typed: machine.typed_support(),
+            machine,
+            lineage,
+            is_notified: false,
+            wake_ups,
+            marks_writes: false,
+            is_marked: false,
+        };
+        (attached, receiver)
     }
 
     fn pass_lineage(&mut self) -> Result<(), MachineError> {
@@ -70,6 +86,9 @@ where
     ) -> Result<Vec<Bytes>, MachineError> {
         self.pass_lineage()?;
         let batch = entries.first().zip(entries.last()).map(|(a, b)| [a.position, b.position]);
+        let marked = |replies: &[Bytes]| [records(replies), vec![trial::mark()]].concat();
+        let records: RecordChanges<'_> = if self.marks_writes { &marked } else { records };
+        self.is_marked |= self.marks_writes;
         let replies = applying(batch, || self.machine.apply(entries, records))?;
         // Covers a start and a restore too: each leader begins by applying an entry of its term.
         let next = self.machine.next_wake_up()?;
@@ -87,7 +106,11 @@ where
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
         self.pass_lineage()?;
-        self.machine.restore(from, records)
+        if !self.marks_writes {
+            return self.machine.restore(from, records);
+        }
+        self.is_marked = true;
+        self.machine.restore(from, &[records, &[trial::mark()]].concat())
     }
 
     fn snapshot_loader(&mut self) -> Option<SnapshotLoader> {
@@ -109,10 +132,15 @@ where
     }
 
     fn begin_trial(&mut self) -> Result<(), MachineError> {
+        self.marks_writes = self.typed.as_ref().is_some_and(|typed| typed.is_own_store);
         self.machine.begin_trial()
     }
 
     fn pass_trial(&mut self) -> Result<(), MachineError> {
+        self.marks_writes = false;
+        if std::mem::take(&mut self.is_marked) {
+            self.machine.apply(&[], &|_| vec![trial::unmark()])?;
+        }
         self.machine.pass_trial()
     }
 
@@ -121,7 +149,7 @@ where
     }
 
     fn typed_support(&self) -> Option<Arc<TypedSupport>> {
-        self.machine.typed_support()
+        self.typed.clone()
     }
 
     fn state_checksums(&self) -> Vec<u64> {

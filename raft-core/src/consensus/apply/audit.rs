@@ -73,7 +73,7 @@ impl Audit {
     pub(crate) fn receive(&self, request: AuditRequest, history: &History, fence: &Fence) {
         if request.lifts_fence {
             fence.lift();
-        } else if request.fenced_epoch == Some(history.digest().epoch) {
+        } else if request.fenced_epoch == Some(history.epoch()) {
             fence.raise(explain(request.finding.unwrap_or_default()));
         }
         if request.window.is_some() {

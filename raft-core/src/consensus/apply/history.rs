@@ -6,7 +6,7 @@
 //! - **Replies**: counted from the start of the epoch. If two replicas replied differently
 //!   between the same two positions, their states differ. Possible causes are a flipped bit, data
 //!   lost by the store, and a state machine that reads the clock. Different programs may encode a
-//!   reply differently, so their replies are not compared.
+//!   reply differently, so they have a sum of their own (`other_builds.rs`).
 //! - **State**: a checksum of all rows, if the machine keeps one. It too is compared only between
 //!   equal programs.
 //!
@@ -17,15 +17,19 @@
 //! has applied the same entries. Which of the two is wrong is decided in `audit.rs`.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use telegraph_proto::raft::{AuditReport, AuditWindow, HistoryDigest};
+use raft_core_types::position::Position;
+use telegraph_proto::raft::{AuditReport, AuditWindow, HistoryDigest, PortableReplies};
 
+use crate::consensus::apply::other_builds::{Compared, Difference, OwnBuild, ReplySum};
 use crate::state_machine::Entry;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
-use crate::types::typed_support::TypedSupport;
+use crate::types::build_id::BuildId;
+use crate::types::typed_support::{TypedSupport, checksum_of_reply};
 
 /// Maximum number of stored sums, one per command. This is far more than the lag of a follower that
 /// keeps up.
@@ -44,6 +48,16 @@ pub(crate) struct Sums {
     replies: u64,
     /// Checksum of the state after the command.
     state: Option<u64>,
+    /// Like `replies`, but for a comparison with other builds.
+    portable: u64,
+    /// Position of the command, also where `index` stands for a later entry.
+    command: Position,
+}
+
+impl Sums {
+    fn for_other_builds(self) -> ReplySum {
+        ReplySum { index: self.index, command: self.command, sum: self.portable }
+    }
 }
 
 /// Returns the sums after each of these commands, without their replies.
@@ -53,6 +67,7 @@ pub(crate) fn add_commands(before: Sums, entries: &[Entry]) -> Vec<Sums> {
         let numbers = [entry.position.term, entry.position.index, entry.time_unix_ms];
         let command = checksum(numbers.map(u64::to_be_bytes).as_flattened(), &entry.payload);
         sums.index = entry.position.index;
+        sums.command = entry.position;
         sums.commands = sums.commands.wrapping_add(command);
         sums
     };
@@ -68,6 +83,26 @@ pub(crate) fn add_replies(sums: &mut [Sums], replies: &[Bytes], typed: Option<&T
         let reply = unordered.as_ref().map_or(&reply[..], |sum| sum);
         added = added.wrapping_add(checksum(&sums.index.to_be_bytes(), reply));
         sums.replies = sums.replies.wrapping_add(added);
+    }
+}
+
+/// Adds the replies of these commands to the sums that other builds compare. Those may be of
+/// another release, so any change needs another `Checksum::form`.
+pub(crate) fn add_portable(
+    sums: &mut [Sums],
+    entries: &[Entry],
+    replies: &[Bytes],
+    typed: Option<&TypedSupport>,
+) {
+    let Some(portable) = typed.and_then(|typed| typed.portable_checksum.as_ref()) else { return };
+    let mut added = 0_u64;
+    for ((sums, entry), reply) in sums.iter_mut().zip(entries).zip(replies) {
+        // The reply to that entry is a text of the engine.
+        if !entry.enables_strict_mode {
+            let reply = checksum_of_reply(portable, reply).to_be_bytes();
+            added = added.wrapping_add(checksum(&sums.index.to_be_bytes(), &reply));
+        }
+        sums.portable = sums.portable.wrapping_add(added);
     }
 }
 
@@ -87,6 +122,9 @@ fn checksum(numbers: &[u8], bytes: &[u8]) -> u64 {
 pub(crate) struct History {
     /// Checksum of this program, or 0 if it is unknown.
     program: u32,
+    build: OwnBuild,
+    /// Index of `HistoryState::with_other_builds`, which each reply to a leader carries.
+    compared_index: AtomicU64,
     kept: Mutex<HistoryState>,
 }
 
@@ -106,6 +144,9 @@ struct HistoryState {
     /// Last compared sums of a leader, with the sums of this replica at the same position.
     compared: Option<(HistoryDigest, Sums)>,
     differs: bool,
+    with_other_builds: Compared,
+    /// A difference from another build that is yet to be reported.
+    unreported: Option<Difference>,
     /// Sums at both ends of the last reported window, with those ends as their indexes. The next
     /// window begins at one of them, which may have left `sums` by then.
     window_ends: [Option<Sums>; 2],
@@ -123,13 +164,29 @@ impl HistoryState {
 impl History {
     /// Creates the history of a process that runs the given program. `process` is its random id.
     pub(crate) fn new(program: u32, process: u64) -> History {
-        History { program, kept: HistoryState { epoch: process, ..HistoryState::default() }.into() }
+        let kept = HistoryState { epoch: process, ..HistoryState::default() }.into();
+        History { program, kept, ..History::default() }
     }
 
-    /// Begins an epoch with a state that contains the entries up to `index`. `commands` is the sum
+    pub(crate) fn of_build(self, build: OwnBuild) -> History {
+        History { build, ..self }
+    }
+
+    /// Returns this replica's build, unless its program is unknown.
+    pub(crate) fn build(&self) -> Option<BuildId> {
+        self.build.id
+    }
+
+    /// Returns the index after which no reply has been compared for `other_builds.rs`.
+    pub(crate) fn compared_index(&self) -> u64 {
+        self.compared_index.load(Ordering::Relaxed)
+    }
+
+    /// Begins an epoch with a state that contains the entries up to `last`. `commands` is the sum
     /// of its commands, or `None` if it is unknown.
-    pub(crate) fn begin(&self, index: u64, commands: Option<u64>) {
-        let first = Sums { index, commands: commands.unwrap_or_default(), ..Sums::default() };
+    pub(crate) fn begin(&self, last: Position, commands: Option<u64>) {
+        let (index, sum) = (last.index, commands.unwrap_or_default());
+        let first = Sums { index, command: last, commands: sum, ..Sums::default() };
         let sums = VecDeque::from([first]);
         let mut kept = self.kept();
         *kept = HistoryState {
@@ -137,8 +194,10 @@ impl History {
             sums,
             whole: commands.is_some(),
             applied: index,
+            with_other_builds: Compared::from(first.for_other_builds()),
             ..HistoryState::default()
         };
+        self.compared_index.store(index, Ordering::Relaxed);
     }
 
     /// Sets the checksum of the state with which the epoch has begun.
@@ -170,10 +229,23 @@ impl History {
         kept.applied = applied;
     }
 
-    /// Returns the sums to send to followers.
-    pub(crate) fn digest(&self) -> HistoryDigest {
+    /// Returns the id of the epoch.
+    pub(crate) fn epoch(&self) -> u64 {
+        self.kept().epoch
+    }
+
+    /// Returns the sums to send to a follower, which has last reported `compared_index`.
+    pub(crate) fn digest(&self, compared_index: u64) -> HistoryDigest {
         let kept = self.kept();
         let last = kept.sums.back().copied().unwrap_or_default();
+        let earlier = kept.sums_at(compared_index).filter(|_| compared_index <= kept.applied);
+        let portable = self.build.id.zip(self.build.form).map(|(build, form)| PortableReplies {
+            build: build.0,
+            form,
+            sum: last.portable,
+            earlier_index: compared_index,
+            earlier_sum: earlier.map(|sums| sums.portable),
+        });
         HistoryDigest {
             index: kept.applied,
             commands: last.commands,
@@ -182,6 +254,7 @@ impl History {
             program: self.program,
             epoch: kept.epoch,
             state: last.state,
+            portable,
         }
     }
 
@@ -231,6 +304,14 @@ impl History {
         if differs && !differed {
             observer.events.emit(Event::ReplicaDiffers);
         }
+
+        // The first difference is the one to know about. It stays until the node stops.
+        let unreported = self.kept().unreported.take();
+        if let Some(difference) = unreported.filter(|_| observer.metrics.builds_differ.get() == 0) {
+            observer.metrics.builds_differ.set(1);
+            observer.task_errors.fail("builds", difference);
+            tracing::error!("{difference}");
+        }
     }
 
     /// Returns whether this replica differed from the leader before this comparison, and whether it
@@ -240,6 +321,10 @@ impl History {
         let received = kept.received.filter(|received| received.index <= kept.applied)?;
         kept.received = None;
         let ours = kept.sums_at(received.index)?;
+        let found = kept.with_other_builds.step(&self.build, ours.for_other_builds(), &received);
+        kept.unreported = kept.unreported.or(found);
+        self.compared_index.store(kept.with_other_builds.ours.index, Ordering::Relaxed);
+
         let differed = kept.differs;
         // A previous difference does not count against another leader, or another epoch of the
         // same leader.
@@ -278,15 +363,18 @@ impl History {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use raft_core_types::position::Position;
 
     const PROGRAM: u32 = 5;
+
+    fn at(index: u64) -> Position {
+        Position { term: 1, index }
+    }
 
     /// Creates a replica that was given these commands in order, and replied to each with the
     /// command itself.
     fn replica(process: u64, commands: &[&'static str]) -> History {
         let history = History::new(PROGRAM, process);
-        history.begin(0, Some(0));
+        history.begin(at(0), Some(0));
         commands.iter().for_each(|command| give(&history, command, command));
         history
     }
@@ -303,7 +391,7 @@ mod tests {
 
     /// Returns whether a follower differs from its leader, after receiving the leader's sums.
     fn differs(ours: &History, leader: &History) -> Option<bool> {
-        ours.receive(leader.digest());
+        ours.receive(leader.digest(ours.compared_index()));
         ours.judge().map(|(_, differs)| differs)
     }
 
@@ -342,7 +430,7 @@ mod tests {
         for is_whole in [true, false] {
             let (ours, theirs) = (replica(100, &["a", "b"]), replica(200, &["a"]));
             assert_eq!(differs(&ours, &theirs), Some(false));
-            theirs.begin(2, is_whole.then_some(ours.last().commands));
+            theirs.begin(at(2), is_whole.then_some(ours.last().commands));
             assert_eq!(differs(&ours, &theirs), Some(false));
             give(&ours, "c", "yes");
             give(&theirs, "c", "no");
@@ -361,7 +449,7 @@ mod tests {
     #[test]
     fn a_state_whose_past_is_not_known_is_compared_from_now_on() {
         let (ours, theirs) = (History::new(PROGRAM, 1), replica(2, &["a", "b"]));
-        ours.begin(2, None);
+        ours.begin(at(2), None);
         assert_eq!(ours.commands(ours.last()), None);
         assert_eq!(differs(&ours, &theirs), Some(false));
         for (history, command) in [(&ours, "c"), (&theirs, "x")] {

@@ -60,8 +60,9 @@ pub(super) fn is_source(
 ) -> Result<bool, StartError> {
     let is_import =
         snapshot.meta.id.strip_prefix("restored-").is_some_and(|id| id.starts_with(MARK));
-    // Typed machines are filled from a source, and never are one.
-    if !is_import || machine.typed_support().is_some() || !machine.holds_data()? {
+    // A state in memory and tables are filled from a source, and never are one.
+    let is_filled = machine.typed_support().is_some_and(|typed| !typed.is_own_store);
+    if !is_import || is_filled || !machine.holds_data()? {
         return Ok(false);
     }
 

@@ -54,6 +54,8 @@ pub(crate) struct Progress {
     version: AtomicU32,
     /// Index up to which a replay may not lead to this state (`replication/seed.rs`).
     distrusted: AtomicU64,
+    /// Index of the application's last command, or of a later entry; 0 if there has been none.
+    pub(crate) last_command: AtomicU64,
     /// Commands in the log that were skipped, as far as known.
     skipped: Mutex<Skipped>,
     /// Checksums of the applied commands, which reveal replicas that differ.
@@ -85,6 +87,7 @@ impl Progress {
             term_gaps: watch::Sender::default(),
             version: AtomicU32::new(0),
             distrusted: AtomicU64::new(0),
+            last_command: AtomicU64::new(0),
             skipped: Mutex::default(),
             history,
             replies: Replies::default(),
@@ -135,9 +138,11 @@ impl Progress {
     /// Continues from an existing state.
     pub(super) fn follow(&self, skipped: Skipped, engine_records: &EngineRecords) {
         match engine_records.applied {
-            None => self.history.begin(0, Some(0)),
-            Some(applied) => self.history.begin(applied.index, engine_records.history),
+            None => self.history.begin(Position::default(), Some(0)),
+            Some(applied) => self.history.begin(position(applied), engine_records.history),
         }
+        let last_command = if self.history.is_empty() { 0 } else { self.history.last().index };
+        self.last_command.store(last_command, Ordering::Relaxed);
         self.replies.clear();
         let applied = engine_records.applied.map(position);
         *self.in_machine() = Some(applied.unwrap_or_default());

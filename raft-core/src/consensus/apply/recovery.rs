@@ -8,8 +8,9 @@
 //! - name an entry that the log does not have, or has with another term: power was lost after the
 //!   entry was applied and before it was written, and it may never have been committed by others.
 //!
-//! It is also rebuilt if it has other members than the log, as after a restore. But a store that
-//! this directory cannot rebuild is never reset (`kept_store.rs`).
+//! It is also rebuilt if it has other members than the log, as after a restore, or the mark of a
+//! trial (`trial.rs`). But a store that this directory cannot rebuild is never reset
+//! (`kept_store.rs`).
 //!
 //! A snapshot that a typed state cannot be decoded from is set aside if the log can replace it.
 //!
@@ -28,7 +29,7 @@ use crate::consensus::apply::imported::is_source;
 use crate::consensus::apply::kept_store::{Directory, KeptStore, UNRELATED, UNREPLICATED};
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::snapshot_build::blocking;
-use crate::consensus::apply::{records_of, restore};
+use crate::consensus::apply::{records_of, restore, trial};
 use crate::consensus::types::{LogId, Membership, Payload, log_id, position};
 use crate::consensus::wire::decode_entry;
 use crate::error::{ChangedReply, SchemaChange, StartError};
@@ -147,7 +148,9 @@ pub(crate) async fn recover(
         }
     }
 
+    let was_on_trial = trial::is_marked(&records);
     let misfit = match stored {
+        _ if was_on_trial => "the last start was refused or interrupted during its replay",
         Ok(engine_state) => match misfit(log, &engine_state.records, &snapshot).map_err(damaged)? {
             None => {
                 NewerVersion::check_state(&engine_state.records, readable).map_err(too_new)?;
@@ -164,7 +167,9 @@ pub(crate) async fn recover(
         return Err(StartError::ForeignStore(UNRELATED));
     }
 
-    let is_source = check_source(machine, newest, data, records.is_empty()).await?;
+    // A trial has already replaced the source, and its commands must not pass for outside writes.
+    let is_source =
+        !was_on_trial && check_source(machine, newest, data, records.is_empty()).await?;
 
     if is_volatile || is_source {
         tracing::info!("restoring the state machine from the snapshot and the log");
@@ -172,8 +177,8 @@ pub(crate) async fn recover(
         tracing::warn!(
             why = misfit,
             "the state machine is rebuilt from snapshot and log; startup may take longer. This \
-             is expected after a restore, a recovery, a change of version, or a crash before the \
-             first snapshot; otherwise check the disk if this recurs"
+             is expected after a restore, a recovery, a change of version, a refused build, or a \
+             crash before the first snapshot; otherwise check the disk if this recurs"
         );
     }
     let purged = log.state().purged.map(id_of);

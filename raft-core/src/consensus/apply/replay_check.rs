@@ -7,7 +7,8 @@ use raft_core_types::position::Position;
 
 use crate::state_machine::Entry;
 use crate::storage::replies::earlier::EarlierReplies;
-use crate::types::changed_reply::ChangedReply;
+use crate::types::build_id::BuildId;
+use crate::types::changed_reply::{AcceptedChanges, ChangedReply};
 use crate::types::typed_support::TypedSupport;
 
 pub(crate) struct ReplayCheck {
@@ -17,8 +18,7 @@ pub(crate) struct ReplayCheck {
     pub(crate) build: u32,
     /// Last command that has a stored reply.
     pub(crate) last: Position,
-    /// Position up to which the operator accepts differences.
-    pub(crate) accepted: Option<Position>,
+    pub(crate) accepted: AcceptedChanges,
     /// Number of the differences that were accepted.
     pub(crate) changed: u64,
 }
@@ -38,15 +38,19 @@ impl ReplayCheck {
                 continue;
             }
 
-            // Both numbers count, so that a position of a lost history covers no later command.
-            let covers =
-                |upto: Position| position.term <= upto.term && position.index <= upto.index;
-            if !self.accepted.is_some_and(covers) {
+            let (stored_by, build) = (BuildId(stored.build), BuildId(self.build));
+            let accepted = &self.accepted;
+            if !accepted.cover_position(position) && !accepted.cover_builds(stored_by, build) {
+                // The rest of the replay may differ from the replies of further builds.
+                let authors = self.earlier.builds_from(position.index).map(BuildId);
                 return Err(ChangedReply {
                     position,
                     stored: self.typed.show_reply(&stored.reply),
                     replayed: self.typed.show_reply(&replayed),
                     last: self.last,
+                    stored_by,
+                    build,
+                    builds: accepted.list_with(authors.chain([build])),
                 });
             }
             self.changed += 1;

@@ -1,5 +1,6 @@
 //! The part of applying a batch that runs where the state machine is.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -46,9 +47,11 @@ impl Transaction {
         let store = self.progress.store.as_deref();
         let is_volatile = machine.is_volatile();
 
+        // The machine may ask for the records more than once.
+        let unwritten = Cell::new(store.filter(|_| !is_volatile));
         let replies = machine.apply(entries, &|replies| {
             // What a store on disk has committed is not replayed, so its replies are written first.
-            if !is_volatile && let Some(store) = store {
+            if let Some(store) = unwritten.take() {
                 store.add(self.decided.reply_records(replies));
                 store.write();
             }

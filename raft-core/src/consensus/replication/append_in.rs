@@ -238,6 +238,8 @@ impl InboundCalls {
             is_fenced: self.guards.fence.is_up(),
             has_room_to_free: self.observer.low_disk.has_room_to_free(),
             has_no_readers: !self.progress.has_readers.load(Ordering::Relaxed),
+            build: self.progress.history.build().unwrap_or_default().0,
+            compared_index: self.progress.history.compared_index(),
         }
     }
 }

@@ -149,6 +149,8 @@ impl AppendStream {
         }
         peer.outbound.progress.audit.record(peer.id, reply.audit, reply.is_fenced);
         peer.metrics.applied.set(reply.applied_index);
+        peer.metrics.build.set(reply.build.into());
+        peer.metrics.compared_index.set(reply.compared_index);
         peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);
         peer.metrics.leader_priority.set(reply.leader_priority.into());
         peer.metrics.never_votes.store(reply.never_votes, Ordering::Relaxed);
@@ -179,7 +181,7 @@ fn next_digest(due: &mut Instant, peer: &PeerClient) -> Option<proto::HistoryDig
         return None;
     }
     *due = now + DIGEST_INTERVAL;
-    Some(peer.outbound.progress.history.digest())
+    Some(peer.outbound.progress.history.digest(peer.metrics.compared_index.get()))
 }
 
 fn push(

@@ -1,8 +1,12 @@
 //! Gives an empty member the leader's state where a replay of the log might lead to another one.
 //!
-//! That holds for the entries that another build has applied, and for those before a fence. A new
-//! member has no stored replies with which to check its replay, so it gets a snapshot beyond them.
-//! No entry is purged to force that, and no snapshot is written until such a member has appeared.
+//! That holds for the entries that another build than the member's has applied, and for those
+//! before a fence. A new member has no stored replies with which to check its replay, so it gets a
+//! snapshot beyond them. No entry is purged to force that, and no snapshot is written until such a
+//! member has appeared. A member of the leader's own build replays the log where it can, because a
+//! feed cannot resume before the snapshot of its node.
+
+use std::sync::atomic::Ordering;
 
 use openraft::RPCTypes;
 use openraft::errors::Unreachable;
@@ -17,16 +21,17 @@ use crate::storage::snapshot::file::SnapshotFile;
 /// Precedes the first entry of the log. The member skips the entries that the snapshot contains.
 pub(super) async fn before_first_entry(peer: &PeerClient, vote: Vote) -> Result<(), CallError> {
     // openraft may start a second stream while the first one still sends the snapshot.
-    let _sending = match peer.outbound.progress.distrusted() {
+    let _sending = match most_needed(peer) {
         0 => return Ok(()),
         _ => peer.metrics.sending.lock().await,
     };
-    if !needs_state(peer, vote).await? {
+    let needed = needed_by(peer, vote).await?;
+    if needed == 0 {
         return Ok(());
     }
 
     let offered = peer.outbound.offers.offered(tokio::time::Instant::now());
-    require_recent(peer, offered.as_ref())?;
+    require_recent(peer, offered.as_ref(), needed)?;
     if let Some(file) = offered {
         // If the member has a higher vote, it refuses the entries too.
         let sent = Box::pin(send_snapshot::send(peer, vote, file)).await;
@@ -41,10 +46,36 @@ pub(super) async fn before_snapshot(
     vote: Vote,
     file: &SnapshotFile,
 ) -> Result<(), CallError> {
-    if file.upto().index < peer.outbound.progress.distrusted() && needs_state(peer, vote).await? {
-        require_recent(peer, Some(file))?;
+    if file.upto().index < most_needed(peer) {
+        require_recent(peer, Some(file), needed_by(peer, vote).await?)?;
     }
     Ok(())
+}
+
+fn last_command(peer: &PeerClient) -> u64 {
+    peer.outbound.progress.last_command.load(Ordering::Relaxed)
+}
+
+/// Returns an upper bound of [`needed_by`], which costs no call.
+fn most_needed(peer: &PeerClient) -> u64 {
+    peer.outbound.progress.distrusted().max(last_command(peer))
+}
+
+/// Returns the index that the member's snapshot must reach; 0 if it may replay the whole log.
+async fn needed_by(peer: &PeerClient, vote: Vote) -> Result<u64, CallError> {
+    // The answer also brings the member's present build.
+    if !needs_state(peer, vote).await? {
+        return Ok(0);
+    }
+    let progress = &peer.outbound.progress;
+    let own = progress.history.build().map(|build| u64::from(build.0));
+    let last = last_command(peer);
+    if own == Some(peer.metrics.build.get()) || last == 0 {
+        return Ok(progress.distrusted());
+    }
+
+    // An index that followed the commands would be ahead of each snapshot.
+    Ok(progress.distrusted().max(*peer.metrics.seed_upto.get_or_init(|| last)))
 }
 
 /// Returns whether the member is empty, and can take this leader's state.
@@ -74,9 +105,9 @@ async fn needs_state(peer: &PeerClient, vote: Vote) -> Result<bool, CallError> {
 fn require_recent(
     peer: &PeerClient,
     offered: Option<&SnapshotFile>,
+    needed: u64,
 ) -> Result<(), Unreachable<TypeConfig>> {
     let leader = &peer.outbound;
-    let needed = leader.progress.distrusted();
     if offered.is_some_and(|file| file.upto().index >= needed) {
         return Ok(());
     }

@@ -43,8 +43,13 @@ impl EarlierReplies {
 
     /// Returns whether one build has given all replies from an index on.
     pub(crate) fn are_all_by(&self, build: u32, from: u64) -> bool {
-        let first = self.file_for(from).unwrap_or(0);
-        self.files[first..].iter().all(|(_, author)| author.build == build)
+        self.builds_from(from).all(|author| author == build)
+    }
+
+    /// Returns the builds that have given the replies from an index on.
+    pub(crate) fn builds_from(&self, index: u64) -> impl Iterator<Item = u32> {
+        let first = self.file_for(index).unwrap_or(0);
+        self.files[first..].iter().map(|(_, author)| author.build)
     }
 
     /// Returns the reply to a command. A skipped one has the reply that stands for no effect.

@@ -1,7 +1,7 @@
 //! Measurements for one other member.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use raft_core_metrics::histogram::{Histogram, STEP};
 use raft_core_metrics::{Gauge, Page};
@@ -40,6 +40,12 @@ pub(crate) struct PeerMetrics {
     pub(crate) never_votes: AtomicBool,
     /// Index of the last entry that the member reported as applied.
     pub(crate) applied: Gauge,
+    /// Build that the member last reported; 0 if it is unknown.
+    pub(crate) build: Gauge,
+    /// Index after which the member last reported that it has compared no reply.
+    pub(crate) compared_index: Gauge,
+    /// Index of the last command when the member was first found empty and of another build.
+    pub(crate) seed_upto: OnceLock<u64>,
     /// Held by a stream of entries, so that a later one can wait for its end.
     pub(crate) sending: tokio::sync::Mutex<()>,
     /// Term and position of the last entry that the member acknowledged to this node.
@@ -62,6 +68,9 @@ impl Default for PeerMetrics {
             has_handed_over: AtomicBool::new(false),
             never_votes: AtomicBool::new(false),
             applied: Gauge::default(),
+            build: Gauge::default(),
+            compared_index: Gauge::default(),
+            seed_upto: OnceLock::new(),
             sending: tokio::sync::Mutex::default(),
             acknowledged: Mutex::default(),
         }

@@ -1,12 +1,17 @@
 //! Checksums of encoded values that do not depend on the order within maps and sets.
 //!
-//! They are never stored, and are comparable only between identical programs.
+//! They are never stored. Different programs can compare them only if they have the same
+//! [`Checksum::form`].
 
 use serde::Deserialize;
 
 use crate::schema::layout::{DEPTH_MAX, JSON_NAME, Kind, Layout, Node};
 use crate::schema::payload::Reader;
 use crate::schema::trace::layout_of;
+
+/// Raise it with any change to a checksum, or to what the engine makes of it. Members of two
+/// releases would otherwise report that their replies differ.
+const METHOD: u64 = 1;
 
 /// Computes the checksums of the values of one type.
 #[derive(Clone, Debug)]
@@ -51,6 +56,22 @@ impl Checksum {
     #[must_use]
     pub fn without_json(self) -> Checksum {
         Checksum { counts_json: false, ..self }
+    }
+
+    /// Returns a number that is equal in two programs if they give equal values the same checksum.
+    /// Names do not count. Returns `None` if a part of the type is unknown.
+    #[must_use]
+    pub fn form(&self) -> Option<u64> {
+        let mut form = mix(METHOD, self.counts_json.into());
+        for node in &self.layout.nodes {
+            if matches!(node.kind, Kind::Any | Kind::Unchecked) {
+                return None;
+            }
+            let flags = u64::from(node.is_custom) << 1 | u64::from(node.name == JSON_NAME);
+            form = mix(mix(form, in_order(node.kind.word().as_bytes())), flags);
+            form = node.parts.iter().fold(form, |form, part| mix(form, part.node as u64));
+        }
+        Some(form)
     }
 
     /// Returns the checksum of an encoded value.
@@ -136,4 +157,35 @@ fn mix(sum: u64, next: u64) -> u64 {
     let both = sum.wrapping_add(1).wrapping_mul(SPREAD) ^ next;
     let product = u128::from(both) * u128::from(SPREAD);
     (product ^ (product >> 64)) as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::codec;
+
+    #[derive(serde::Serialize, Deserialize)]
+    enum Reply {
+        Count(u64),
+        Rows(BTreeMap<String, Option<Vec<u8>>>),
+    }
+
+    /// If this fails, raise `METHOD`, and then correct the numbers.
+    #[test]
+    fn sums_are_pinned_to_their_form_because_releases_compare_them() {
+        let checksum = Checksum::for_type::<Reply>().without_json();
+        let rows = [("a".into(), Some(vec![1, 2])), ("{\"b\":1}".into(), None)];
+        let sums = [Reply::Count(300), Reply::Rows(rows.into())]
+            .map(|reply| checksum.of(&codec::encode(&reply).unwrap()));
+        let plain = Checksum::for_type::<u64>().without_json().of(&[5]);
+        assert_eq!((checksum.form(), sums, plain), (Some(0), [0, 0], 0));
+    }
+
+    #[test]
+    fn another_layout_has_another_form_and_an_unknown_one_has_none() {
+        assert_ne!(Checksum::for_type::<u32>().form(), Checksum::for_type::<i32>().form());
+        assert_eq!(Checksum::unchecked().form(), None);
+    }
 }

@@ -4,9 +4,9 @@ use std::io::{BufRead as _, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use raft_core::command::{Protocol, schema::Types};
+use raft_core::command::Protocol;
 use raft_core::state_machine::{
-    Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+    Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
 use rusqlite::Connection;
 
@@ -33,8 +33,8 @@ impl Protocol for Store {
 }
 
 impl OnDiskStateMachine for Store {
-    fn types(&self) -> Option<Types> {
-        Some(Types::new::<Posting, Outcome, _>(1, Store::read_command))
+    fn declaration(&self) -> Option<Declaration> {
+        Some(Declaration::of::<Store>(1))
     }
 
     fn holds_data(&self) -> Result<bool, MachineError> {

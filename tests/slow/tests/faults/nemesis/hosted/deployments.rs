@@ -55,6 +55,29 @@ pub(super) fn change_apply(service: &mut Service) {
     service.start(host);
 }
 
+/// A node loses its disk, and returns with the changed build. It has no replies to be refused for,
+/// so it must get the state without a replay. It then gets its own build again.
+pub(super) fn change_empty_node(service: &mut Service) {
+    let leader = service.until("a leader", Service::leader);
+    let host = service.shuffled().into_iter().find(|host| *host != leader).unwrap();
+
+    // The last write is in no snapshot. A later one would be doubled, as a rollout cannot prevent.
+    let quiet = service.callers.pause(&NODES);
+    let snapshot = format!("backup {}.snapshot --snapshot", service.random().number());
+    assert!(service.order(leader, &snapshot, &[Whole]));
+    service.until("a last write", |it| it.append(leader).then_some(()));
+    service.wipe(host);
+
+    println!("  {host}: a changed apply, and no data");
+    let mut changed = service.program.server(host, Build::Changed);
+    changed.start();
+    service.read_all(host);
+    service.check();
+    assert!(changed.terminate().success());
+    drop(quiet);
+    service.start(host);
+}
+
 /// All nodes start with their tables, but without the rest of their directories. The operator then
 /// finds all directories but one or two.
 pub(super) fn lose_directories(service: &mut Service) {

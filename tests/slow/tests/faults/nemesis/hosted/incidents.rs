@@ -27,6 +27,10 @@ pub(crate) const INCIDENTS: &[Fault<Service>] = &[
         deployments::change_apply(service);
         repair(service)
     }),
+    ("changed-empty-node", |service| {
+        deployments::change_empty_node(service);
+        repair(service)
+    }),
     ("lost-directories", |service| {
         deployments::lose_directories(service);
         repair(service)
