@@ -245,6 +245,7 @@ impl Engine {
         let images = Arc::new(applier.snapshot_builder());
 
         replay.run(&mut applier, &log, applied, &parts.observer.fatal_error).await?;
+        progress.history.end_replay();
         let found = applied.unwrap_or_default().index;
         let inherited = blocking(move || inherited::update(&parts.files, parts.build, found));
         progress.distrust_replay_upto(inherited.await);

@@ -105,10 +105,7 @@ pub enum StartError {
     )]
     Engine(Box<dyn StdError + Send + Sync>),
     /// The types of this build cannot read the stored data, which is unchanged and not damaged.
-    #[error(
-        "cannot start this build, because the types differ from the stored data: {0}. Nothing is \
-         changed, so the previous build still starts"
-    )]
+    #[error("cannot start this build, because the types differ from the stored data: {0}")]
     Schema(#[from] SchemaChange),
     /// A replay of the log by this build would change a reply. The previous build finds the state
     /// unchanged, or rebuilds a store of the application's own.
@@ -179,7 +176,8 @@ pub enum ReadError {
         "this replica is fenced, because its replies or its state have differed from a majority's; \
          use another node. To rebuild it, stop it while the others have a quorum, and move its \
          data directory aside, and its store too if that lies elsewhere. Then start the same build \
-         with an empty data directory"
+         as a new member, with an empty data directory (see Replacing a node in the operations \
+         guide)"
     )]
     Fenced,
 }

@@ -76,6 +76,13 @@ impl Replay {
     ) -> Result<(), StartError> {
         if let Some(check) = self.check {
             let from = applied.map_or(0, |applied| applied.index + 1);
+
+            // Nothing can be refused then. A store of the application's own is spared the mark,
+            // which would cost it a rebuild after a kill.
+            if check.typed.is_own_store && check.earlier.are_all_by(check.build, from) {
+                self.machine.run(|machine| machine.pass_trial()).await.map_err(stopped)??;
+            }
+
             if let Err(error) = apply(applier, log.clone(), from, check).await {
                 if let Some(store) = &self.store {
                     store.in_background(ReplyStore::discard).await;

@@ -60,7 +60,7 @@ pub(super) fn check(
         });
         let (sound, changes) = (sound.unwrap_or_default(), Comparison::default());
         let stored = Stored { types: &types, directory, recorded, sound, changes };
-        record = Some(stored.check()? + &checked);
+        record = Some(stored.check().map_err(with_way_back)? + &checked);
     }
     report_unchecked(&types.own, observer);
     for flaw in types.types.flaws(true) {
@@ -71,6 +71,13 @@ pub(super) fn check(
         );
     }
     Ok((Arc::new(types), record))
+}
+
+fn with_way_back(mut error: StartError) -> StartError {
+    if let StartError::Schema(change) = &mut error {
+        change.remedy += ". No file is changed, so start the previous build until then";
+    }
+    error
 }
 
 /// Greets the members that hold commands back, to learn when they have been upgraded.

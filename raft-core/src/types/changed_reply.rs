@@ -18,12 +18,13 @@ pub(crate) const BUILDS_VARIABLE: &str = "RAFT_ACCEPT_CHANGED_BUILDS";
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
     "the command at {position} was answered with {stored}, but this build answers {replayed}. \
-     Nothing is lost, so start the previous build ({stored_by}) again. Then raise VERSION, and let \
-     `apply` keep its old effect for commands of older versions. If the other members run this \
-     build ({build}), as in a rollback, take their state instead: move the data directory aside, \
-     and the store too if it lies elsewhere, and start this build again. See \"If a build is \
-     refused\" in raft-core's guide. To change acknowledged results, set \
-     {BUILDS_VARIABLE}={builds} on all members, or on this one alone {POSITION_VARIABLE}={last}"
+     Nothing is lost, so start the previous build ({previous}) again. Then raise VERSION, and let \
+     `apply` keep its old effect for commands of older versions. If the other members are serving \
+     with this build ({build}), as in a rollback, and have a quorum without this node, take their \
+     state instead: move the data directory aside, and the store too if it lies elsewhere, and \
+     start this build as a new member. See \"If a build is refused\" in raft-core's guide. To \
+     change acknowledged results, set {BUILDS_VARIABLE}={builds} on all members, or on this one \
+     alone {POSITION_VARIABLE}={last}"
 )]
 #[non_exhaustive]
 pub struct ChangedReply {
@@ -35,7 +36,8 @@ pub struct ChangedReply {
     pub replayed: String,
     /// Position of the last stored reply. Accepting the changes up to it lets the node start.
     pub last: Position,
-    pub(crate) stored_by: BuildId,
+    /// The last other build that has given replies here.
+    pub(crate) previous: BuildId,
     pub(crate) build: BuildId,
     /// The value of [`BUILDS_VARIABLE`] that lets the node start.
     pub(crate) builds: String,

@@ -81,7 +81,7 @@ async fn a_difference_is_reported_during_the_rollout_and_its_cure_deletes_nothin
         (site.program, site.variables) = (old, Vec::new());
         if store == "memory" {
             let said = refusal(start(&site, 1)).await;
-            let cure = format!("other members run this build ({of_leader}), as in a rollback");
+            let cure = format!("are serving with this build ({of_leader}), as in a rollback");
             assert!(said.contains(&cure) && said.contains("data directory aside"), "{said}");
         }
         fs::rename(site.path("n1"), site.path("aside")).unwrap();

@@ -142,10 +142,10 @@ fn fence(node: &Node, Program { command, noun, .. }: Program) -> Option<Check> {
     let build = node.build_id().map_or("the same build".into(), |build| format!("build {build}"));
     let detail = format!(
         "{reason}. Usual causes are a changed `apply` and the order of a HashMap. The majority may \
-         be wrong, so delete nothing: stop the {noun}, and move its data directory aside, and its \
-         store too if that lies elsewhere. Then start {build} with an empty data directory. If a \
-         rollback is still possible, first end it with `{command} backup FILE --snapshot` at the \
-         leader"
+         be wrong, so delete nothing. While the others have a quorum, stop the {noun}, and move \
+         its data directory aside, and its store too if that lies elsewhere. Then start {build} \
+         with an empty data directory. If a rollback is still possible, first end it with \
+         `{command} backup FILE --snapshot` at the leader"
     );
     Some(Check { name: FENCE.into(), is_met: false, detail })
 }

@@ -168,3 +168,22 @@ async fn another_value_beside_json_is_reported_and_fences_nobody() {
     assert!(!node.is_fenced() && !node.storage_health().replica_differs);
     until("readiness", async || node.readiness().is_ready()).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_command_that_was_missed_during_an_upgrade_is_compared_however_long_the_replay() {
+    let trio = Trio::new();
+    let leader = found::<InMemory<BUGGY>>(&trio).await;
+    let old = join::<InMemory<BUGGY>>(&trio, 1, leader.node()).await;
+    let many = vec!["a".to_owned(); 5000];
+    assert!(leader.propose_batch(&many, TIMEOUT).await.iter().all(Result::is_ok));
+    old.read(TIMEOUT, |_| ()).await.unwrap();
+    old.shutdown().await.unwrap();
+
+    let missed = sell(leader.node(), &[""]).await[0];
+    let builder = trio.builder(1).cluster_id(leader.node().cluster_id());
+    let new = builder.start::<InMemory<FIXED, 2>>().await.unwrap();
+    let errors = new.node().task_errors();
+    until("the report", async || errors.is_failing("builds")).await;
+    let report = errors.all()["builds"].clone().unwrap();
+    assert!(report.contains(&format!("up to {missed}")), "{report}");
+}

@@ -141,6 +141,8 @@ struct HistoryState {
     applied: u64,
     /// Last sums received from a leader that are not compared yet.
     received: Option<HistoryDigest>,
+    /// Term of that leader.
+    leader_term: u64,
     /// Last compared sums of a leader, with the sums of this replica at the same position.
     compared: Option<(HistoryDigest, Sums)>,
     differs: bool,
@@ -153,6 +155,12 @@ struct HistoryState {
 }
 
 impl HistoryState {
+    /// Returns the term of the first command after a sum, or an earlier one if that is forgotten.
+    fn term_after(&self, sum: ReplySum) -> u64 {
+        let next = self.sums.partition_point(|sums| sums.index <= sum.index);
+        self.sums.get(next).filter(|_| next > 0).map_or(sum.command.term, |it| it.command.term)
+    }
+
     /// Returns the sums after an applied entry, if they are still known.
     fn sums_at(&self, index: u64) -> Option<Sums> {
         let upto = self.sums.partition_point(|sums| sums.index <= index);
@@ -290,9 +298,20 @@ impl History {
         Some(report)
     }
 
-    /// Stores the sums received from a leader.
-    pub(crate) fn receive(&self, received: HistoryDigest) {
-        self.kept().received = Some(received);
+    /// Leaves the commands so far out of the comparison with other builds. A start has compared its
+    /// replay with the stored replies, and a leader would not know its sum from so long ago.
+    pub(crate) fn end_replay(&self) {
+        let mut kept = self.kept();
+        let last = kept.sums_at(kept.applied).unwrap_or_default();
+        kept.with_other_builds = Compared::from(last.for_other_builds());
+        self.compared_index.store(last.index, Ordering::Relaxed);
+    }
+
+    /// Stores the sums received from the leader of a term.
+    pub(crate) fn receive(&self, received: HistoryDigest, term: u64) {
+        let mut kept = self.kept();
+        kept.received = Some(received);
+        kept.leader_term = term;
     }
 
     /// Compares the last sums received from a leader, once this replica has applied the same
@@ -321,7 +340,9 @@ impl History {
         let received = kept.received.filter(|received| received.index <= kept.applied)?;
         kept.received = None;
         let ours = kept.sums_at(received.index)?;
-        let found = kept.with_other_builds.step(&self.build, ours.for_other_builds(), &received);
+        let is_of_leader = kept.term_after(kept.with_other_builds.ours) == kept.leader_term;
+        let sum = ours.for_other_builds();
+        let found = kept.with_other_builds.step(&self.build, sum, &received, is_of_leader);
         kept.unreported = kept.unreported.or(found);
         self.compared_index.store(kept.with_other_builds.ours.index, Ordering::Relaxed);
 
@@ -391,7 +412,7 @@ mod tests {
 
     /// Returns whether a follower differs from its leader, after receiving the leader's sums.
     fn differs(ours: &History, leader: &History) -> Option<bool> {
-        ours.receive(leader.digest(ours.compared_index()));
+        ours.receive(leader.digest(ours.compared_index()), 1);
         ours.judge().map(|(_, differs)| differs)
     }
 

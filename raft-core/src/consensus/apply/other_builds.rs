@@ -50,6 +50,8 @@ pub(super) struct Difference {
     upto: Position,
     own: BuildId,
     leader: BuildId,
+    /// Whether this leader has answered all of them. An earlier one may have had either build.
+    is_of_leader: bool,
 }
 
 impl Compared {
@@ -58,12 +60,14 @@ impl Compared {
         Compared { ours: first, leader: None }
     }
 
-    /// Compares the replies since the last call. `ours` is the sum at the index of `digest`.
+    /// Compares the replies since the last call. `ours` is the sum at the index of `digest`, and
+    /// `is_of_leader` says whether all of those commands are of its sender's term.
     pub(super) fn step(
         &mut self,
         own: &OwnBuild,
         ours: ReplySum,
         digest: &HistoryDigest,
+        is_of_leader: bool,
     ) -> Option<Difference> {
         debug_assert_eq!(ours.index, digest.index, "sums are compared after the same entry");
         let before = self.ours;
@@ -88,8 +92,8 @@ impl Compared {
         if is_equal || !own.can_report(&theirs) {
             return None;
         }
-        let leader = BuildId(theirs.build);
-        Some(Difference { after: before.command, upto: ours.command, own: own.id?, leader })
+        let (own, leader) = (own.id?, BuildId(theirs.build));
+        Some(Difference { after: before.command, upto: ours.command, own, leader, is_of_leader })
     }
 }
 
@@ -104,15 +108,27 @@ impl OwnBuild {
 
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Difference { after, upto, own, leader } = self;
+        let Difference { after, upto, own, leader, is_of_leader } = *self;
         write!(
             f,
             "this node's build {own} and the leader's build {leader} have replied differently to \
-             a command after {after}, up to {upto}. Callers got the leader's reply, so this node's \
-             state may be wrong. Halt the rollout. Then stop this node, move its data directory \
-             aside, and its store too if that lies elsewhere, and start build {leader}. See \"If a \
-             build is refused\" in raft-core's guide"
-        )
+             a command after {after}, up to {upto}. Halt the rollout. "
+        )?;
+        if is_of_leader {
+            write!(
+                f,
+                "Callers got the leader's reply, so this node's state may be wrong. While a node \
+                 of that build leads, and the others have a quorum, stop this one. Move its data \
+                 directory aside, and its store too if that lies elsewhere, and start build \
+                 {leader} as a new member"
+            )?;
+        } else {
+            f.write_str(
+                "Callers got the reply of the node that led then, which may have had either \
+                 build. Make that node the leader, and rebuild those of the other build from it",
+            )?;
+        }
+        f.write_str(". See \"If a build is refused\" in raft-core's guide")
     }
 }
 
@@ -144,7 +160,7 @@ mod tests {
     #[test]
     fn no_command_escapes_at_a_start_or_an_election() {
         let mut compared = Compared::from(ours(5, 0));
-        let mut step = |ours, digest| range(compared.step(&own(), ours, &digest));
+        let mut step = |ours, digest| range(compared.step(&own(), ours, &digest, true));
         assert_eq!(step(ours(8, 31), digest(1, 8, 130, (0, Some(0)))), None, "not yet asked");
         assert_eq!(step(ours(9, 41), digest(1, 9, 140, (5, Some(100)))), Some((5, 9)));
         assert_eq!(step(ours(10, 51), digest(1, 10, 150, (5, None))), None);
@@ -155,9 +171,18 @@ mod tests {
     #[test]
     fn a_sum_that_the_leader_has_forgotten_only_moves_the_beginning() {
         let mut compared = Compared::from(ours(5, 0));
-        let mut step = |ours, digest| range(compared.step(&own(), ours, &digest));
+        let mut step = |ours, digest| range(compared.step(&own(), ours, &digest, true));
         assert_eq!(step(ours(9000, 1), digest(1, 9000, 500, (5, None))), None);
         assert_eq!(step(ours(9001, 2), digest(1, 9001, 502, (5, None))), Some((9000, 9001)));
+    }
+
+    #[test]
+    fn no_build_is_advised_for_commands_that_an_earlier_leader_has_answered() {
+        for is_of_leader in [false, true] {
+            let digest = digest(1, 2, 9, (0, Some(0)));
+            let found = Compared::default().step(&own(), ours(2, 8), &digest, is_of_leader);
+            assert_eq!(found.unwrap().to_string().contains("start build"), is_of_leader);
+        }
     }
 
     #[test]
@@ -178,7 +203,7 @@ mod tests {
             (OwnBuild { id: Some(BuildId(2)), ..own() }, differing, false),
             (OwnBuild { id: None, ..own() }, differing, false),
         ] {
-            let found = Compared::default().step(&own, ours(2, 8), &digest);
+            let found = Compared::default().step(&own, ours(2, 8), &digest, true);
             assert_eq!(found.is_some(), is_reported, "{own:?} {digest:?}");
         }
     }

@@ -42,15 +42,16 @@ impl ReplayCheck {
             let accepted = &self.accepted;
             if !accepted.cover_position(position) && !accepted.cover_builds(stored_by, build) {
                 // The rest of the replay may differ from the replies of further builds.
-                let authors = self.earlier.builds_from(position.index).map(BuildId);
+                let authors = Vec::from_iter(self.earlier.builds_from(position.index).map(BuildId));
+                let previous = authors.iter().copied().rfind(|author| *author != build);
                 return Err(ChangedReply {
                     position,
                     stored: self.typed.show_reply(&stored.reply),
                     replayed: self.typed.show_reply(&replayed),
                     last: self.last,
-                    stored_by,
+                    previous: previous.unwrap_or(stored_by),
                     build,
-                    builds: accepted.list_with(authors.chain([build])),
+                    builds: accepted.list_with(authors.into_iter().chain([build])),
                 });
             }
             self.changed += 1;

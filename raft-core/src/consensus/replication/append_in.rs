@@ -199,7 +199,7 @@ impl InboundCalls {
             self.progress.audit.receive(audit, &self.progress.history, &self.guards.fence);
         }
         if let Some(digest) = digest {
-            self.progress.history.receive(digest);
+            self.progress.history.receive(digest, term);
             self.progress.history.compare(&self.observer);
         }
         Ok(request)

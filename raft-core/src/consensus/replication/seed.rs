@@ -122,7 +122,7 @@ fn require_recent(
         tracing::warn!(
             member = peer.id,
             "a new member replays old commands, because a snapshot would end a rollback or cannot \
-             be written. If it gets fenced, take a snapshot on the leader, and replace it"
+             be written. If it gets fenced, take a snapshot on the leader, and rebuild it"
         );
         return Ok(());
     }
