@@ -126,7 +126,13 @@ impl QueryRunner {
         // A turn begins with its caller's query, so no caller needs a second one. Once it is queued
         // it hands out the answers itself, so no caller depends on the patience of another.
         let own_turn = async {
-            if let Ok(permit) = Arc::clone(&self.turns).acquire_owned().await
+            let permit = Arc::clone(&self.turns).acquire_owned().await;
+
+            // One answer of the leader wakes many readers. They must queue before the turn begins,
+            // or the machine's thread would wake up for each of them.
+            tokio::task::yield_now().await;
+
+            if let Ok(permit) = permit
                 && let Some(own) = ticket.withdraw()
             {
                 let others = self.waiting.clone();

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use futures_util::future::{Either, select};
 use raft_core::command::codec::Json;
 use raft_core::{Context, Node, StateMachine, TypedNode};
 use raft_core_redb::Store;
@@ -59,9 +58,9 @@ async fn it_gets_its_snapshot_while_commands_go_on() {
         }
     });
     let joining = Box::pin(join::<InMemory<FIXED>>(&trio, 1, old.node()));
-    let new = match select(joining, selling).await {
-        Either::Left((new, _)) => new,
-        Either::Right(((), _)) => unreachable!(),
+    let new = tokio::select! {
+        new = joining => new,
+        never = selling => never,
     };
     assert_eq!(new.read(TIMEOUT, |it| it.0[..4].to_vec()).await.unwrap().value, SOLD);
 }
