@@ -180,7 +180,9 @@ mod tests {
         let sums = [Reply::Count(300), Reply::Rows(rows.into())]
             .map(|reply| checksum.of(&codec::encode(&reply).unwrap()));
         let plain = Checksum::for_type::<u64>().without_json().of(&[5]);
-        assert_eq!((checksum.form(), sums, plain), (Some(0), [0, 0], 0));
+        assert_eq!(checksum.form(), Some(0xd8f2_6df6_ae00_4a87));
+        assert_eq!(sums, [0x0958_de8f_4b9a_79e0, 0xfa2f_0873_0664_b95d]);
+        assert_eq!(plain, 0xf0c4_2836_9b25_9464);
     }
 
     #[test]
