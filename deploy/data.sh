@@ -105,7 +105,7 @@ list_at() {
 list() {
   [[ -z $absent ]] || echo "warning: these hosts cannot be asked: $absent" >&2
   in_parallel "$hosts"$'\n'"${TELEGRAPH_BACKUP_URL:-}" list_at |
-    sed -E 's/^(intact|stored) +(\(time unknown, file changed )?(.*)/~\3\t&/' | LC_ALL=C sort | cut -f 2- |
+    sed -E 's/^(intact|stored) +(.*)/~\2\t&/' | LC_ALL=C sort | cut -f 2- |
     { grep --text . || refuse "No backup was found. To make one, run: deploy/data.sh backup FILE"; }
 }
 

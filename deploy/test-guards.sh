@@ -47,15 +47,15 @@ test_a_host_without_backups_does_not_fail_the_list() {
   at_a=empty at_b=empty ends 1 'No backup was found' "$work/data.sh" list
 }
 
-test_a_backup_with_only_the_time_of_its_file_is_listed_in_order() {
+test_a_backup_with_only_the_time_of_its_file_is_never_the_newest() {
   mock_job() {
     case $1 in
-      a) echo 'stored   (time unknown, file changed 2027-01-02T00:00:00Z)  /backups/new.backup.age' ;;
+      a) echo 'stored   (time unknown, file changed 2027-01-02T00:00:00Z)  /backups/copied.backup.age' ;;
       b) echo 'intact   2027-01-01T00:00:00Z  /backups/old.backup' ;;
     esac
   }
   export -f mock_job
-  ends 0 'old.backup.*new.backup.age$' "$work/data.sh" list
+  ends 0 'copied.backup.age.*old.backup$' "$work/data.sh" list
 }
 
 test_the_variables_of_a_bucket_may_be_saved_on_windows() {

@@ -218,3 +218,18 @@ case_full_directory() {
   eventually says '^0$' metric 'raft_task_failing{task="backup-log"}'
   says '\["alice"\]' seats dump --backup small --latest
 }
+
+case_few_inodes() {
+  mkdir small
+  mount -t tmpfs -o size=1g,nr_inodes=10000 none small
+  local plan=(--data-dir small/data --backup-dir small/backups --backup-every 1m --backup-log-every 1s)
+  serve "${plan[@]}"
+  eventually seats backups small/backups
+  mount -o "remount,nr_inodes=$(($(df --output=iused small | tail -n 1) + 40))" small
+  buy alice
+  eventually says 'backup-log: .* inodes free' seats status --data-dir small/data
+  seats backup --scheduled --data-dir small/data
+  crash seats
+  serve "${plan[@]}"
+  says '\["alice"\]' seats dump --backup small/backups --latest
+}

@@ -3,9 +3,11 @@
 //! `plan.rs` is what a running node does. Plain files are kept by `schedule.rs`, which reads them.
 //! Uploads and encrypted files are kept by `archive.rs`, which has only their names.
 //! `log_archive.rs` adds pieces of the log between them, which form the chains of `history.rs`.
+//! Both write only to a history that `continuity.rs` has checked, and `retention.rs` deletes the
+//! old pieces. `listing.rs` reads no more names than a task needs.
 //!
-//! To restore a moment, `shelf.rs` chooses a backup, and `rewind.rs` joins it with its pieces into
-//! an ordinary backup. `trial.rs` loads one into a temporary node.
+//! To restore a moment, `choice.rs` chooses the history, `shelf.rs` a backup in it, and `rewind.rs`
+//! joins that with its pieces into an ordinary backup. `trial.rs` loads one into a temporary node.
 
 #[cfg(feature = "s3")]
 mod answer;
@@ -14,6 +16,8 @@ mod archive;
 mod bucket;
 pub mod bundle;
 pub mod catalogue;
+pub(crate) mod choice;
+mod continuity;
 #[cfg(feature = "s3")]
 mod credentials;
 #[cfg(feature = "s3")]
@@ -26,14 +30,19 @@ pub(crate) mod history;
 #[cfg(any(feature = "fuzzing", feature = "s3"))]
 mod ini;
 pub(crate) mod inventory;
+mod listing;
 pub mod location;
 mod log_archive;
+mod log_lister;
+mod loose;
 pub mod moment;
 pub(crate) mod output;
 mod piece;
 pub mod plan;
+pub(crate) mod refusal;
 pub mod request;
 pub mod restore;
+mod retention;
 pub mod rewind;
 pub mod schedule;
 pub(crate) mod shelf;

@@ -15,7 +15,9 @@ use crate::runtime::tasks::blocking;
 use crate::storage::disk_space::WaterMarks;
 use crate::storage::offline::backup::{BackupSummary, backup_snapshot, read_head};
 use crate::storage::offline::error::{BackupError, OfflineError};
-use crate::storage::offline::pending::{BackupSource, PendingBackup, bytes_after, is_unused};
+use crate::storage::offline::pending::{
+    BackupSource, PendingBackup, bytes_after, end_of_range, is_unused,
+};
 use crate::storage::snapshot::file::OpenSnapshot;
 use crate::types::read_level::ReadLevel;
 
@@ -119,6 +121,28 @@ impl Node {
     #[must_use]
     pub fn applied_bytes_after(&self, after: Position) -> Option<u64> {
         bytes_after(&*self.running.log, after, self.status().applied)
+    }
+
+    /// Returns the index of the last entry that this node holds, whether or not it is committed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn last_log_index(&self) -> u64 {
+        let state = self.running.log.state();
+        state.last.or(state.purged).map_or(0, |it| it.index)
+    }
+
+    /// Returns the position that this log has at the index of `last`, and the log time of its last
+    /// command after `after` and up to there. It is `None` if that entry was purged, or is beyond
+    /// `committed`. Blocks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn end_of_range(
+        &self,
+        after: Position,
+        last: Position,
+        committed: Position,
+    ) -> Option<(Position, Option<u64>)> {
+        end_of_range(&*self.running.log, after, last, committed)
     }
 
     /// Begins a piece of the archived log: the applied entries after a position, as far as they fit

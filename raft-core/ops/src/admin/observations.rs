@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use chrono::SecondsFormat;
 use raft_core::Node;
-use raft_core::leader::LogTime;
 use raft_core::metric::{StorageHealth, StoredVersions};
 use telegraph_proto::admin::Check;
 
@@ -17,6 +16,9 @@ pub(crate) const FENCE: &str = "fence";
 
 /// Name of the observation that [`hold`] returns.
 pub const HOLD: &str = "restore";
+
+/// Gap between log time and the clock from which an operator must allow for it in a moment.
+const NOTABLE_GAP_MS: u64 = 1000;
 
 /// Returns the observations that every service has.
 pub fn of(node: &Node, program: Program) -> Vec<Check> {
@@ -82,17 +84,22 @@ fn timers(node: &Node) -> Option<Check> {
 }
 
 fn log_time(node: &Node, Program { command, noun, .. }: Program) -> Option<Check> {
-    let time = node.log_time().filter(LogTime::has_lasting_gap)?;
+    let time = node.log_time().filter(|it| it.gap_ms.unsigned_abs() > NOTABLE_GAP_MS)?;
     let (side, remedy) = match time.gap_ms > 0 {
         true => ("behind", format!("run `{command} accept-clock`")),
         false => ("ahead of", "lifetimes are right too, and only stored dates are ahead".into()),
     };
     let now = utc(time.now_unix_ms).to_rfc3339_opts(SecondsFormat::Millis, true);
     let seconds = time.gap_ms.unsigned_abs() / 1000;
-    let detail = format!(
-        "log time is {now}, {seconds} s {side} this {noun}'s clock. If the clock is right, {remedy}"
-    );
-    Some(Check { name: "log-time".into(), is_met: false, detail })
+    let gap = format!("log time is {now}, {seconds} s {side} this {noun}'s clock");
+
+    let is_met = !time.has_lasting_gap();
+    let detail = if is_met {
+        format!("{gap}. The gap closes slowly. --before and --until take log time")
+    } else {
+        format!("{gap}. If the clock is right, {remedy}")
+    };
+    Some(Check { name: "log-time".into(), is_met, detail })
 }
 
 fn certificate(node: &Node, Program { command, .. }: Program) -> Option<Check> {

@@ -6,14 +6,19 @@ use anyhow::{Result, anyhow};
 use telegraph_proto::diagnosis::with_causes;
 use tokio::time::timeout;
 
-/// Time for any answer but that to a part.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time for any answer but that to a part, or to a listing of pieces.
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) async fn answer<T>(call: impl Future<Output = object_store::Result<T>>) -> Result<T> {
-    let answered = timeout(ANSWER_TIMEOUT, call).await;
-    answered
-        .map_err(|_| anyhow!("the store has not answered in {ANSWER_TIMEOUT:?}"))?
-        .map_err(failed)
+    answer_within(ANSWER_TIMEOUT, call).await
+}
+
+pub(super) async fn answer_within<T>(
+    limit: Duration,
+    call: impl Future<Output = object_store::Result<T>>,
+) -> Result<T> {
+    let answered = timeout(limit, call).await;
+    answered.map_err(|_| anyhow!("the store has not answered in {limit:?}"))?.map_err(failed)
 }
 
 /// Reduces an error to one line of bounded length, because `status` shows what the store has said.

@@ -4,27 +4,28 @@
 //! other agreement: each looks whether the period has its backup. The leader then makes one at
 //! once, and a follower later, in case the leader cannot reach the store.
 
-use std::io;
 use std::path::PathBuf;
 use std::sync::MutexGuard;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use futures_util::future::try_join_all;
 use raft_core::Node;
 use raft_core::command::support::program_checksum;
 use raft_core::membership::Role;
 use raft_core::offline::contents::BackupOrigin;
 use raft_core_disk::{Disk as _, RealDisk, Replacement};
+use rustix::fs::statvfs;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::backup::continuity::own_history;
 use crate::backup::encryption::Recipients;
 use crate::backup::findings::{Findings, OF_BUCKET, OF_DIRECTORY, Requests, Shared, Tasks};
 use crate::backup::history::History;
 use crate::backup::inventory::{BackupName, Inventory, lineage_mark, marks};
+use crate::backup::listing::{Depth, list_authors, outline};
 use crate::backup::location::{backups_beside, is_backup};
-use crate::backup::piece::{self, PieceName, base_mark, is_surplus};
+use crate::backup::piece::base_mark;
 use crate::backup::schedule::{BackupSchedule, Notice, RETRY_PAUSE, begin};
 use crate::backup::store::{Store, is_url};
 use crate::clock::{stamp, unix_ms};
@@ -36,13 +37,13 @@ const FORMATION_PAUSE: Duration = Duration::from_secs(3);
 pub(super) const TICK: Duration = Duration::from_secs(1);
 
 /// Pause between two looks at a store that works, but has a problem which an operator may mend.
-const PROBLEM_PAUSE: Duration = Duration::from_mins(10);
-
-/// Number of pieces that are deleted at once. A day can have thousands.
-const DELETIONS: usize = 8;
+pub(super) const PROBLEM_PAUSE: Duration = Duration::from_mins(10);
 
 /// Space that pieces leave on a large disk: twice that below which a node refuses writes.
 const SPARE_BYTES: u64 = 2 << 30;
+
+/// Inodes that pieces leave: a tenth, but enough for a start, and no more than any node needs.
+const SPARE_INODES: [u64; 2] = [100, 100_000];
 
 pub(super) type Report<'a> = &'a (dyn Fn(Notice<'_>) + Send + Sync);
 
@@ -153,6 +154,12 @@ impl Archive {
         RETRY_PAUSE.min(self.schedule.every / 12)
     }
 
+    /// Lists all but the pieces. Other subdirectories of a directory may be unreadable.
+    pub(super) async fn inventory(&self, store: &Store) -> Result<Inventory> {
+        let depth = if self.is_bucket() { Depth::All } else { Depth::Histories };
+        Ok(outline(store, "", depth).await?.inventory)
+    }
+
     /// Does the next thing that the store needs, and returns the time until the next round.
     async fn round(
         &self,
@@ -163,7 +170,7 @@ impl Archive {
     ) -> Result<Duration> {
         let store = Store::open(&self.schedule.directory)?;
         let _lock = store.lock(".lock")?;
-        let inventory = Inventory(store.list().await?);
+        let mut inventory = self.inventory(&store).await?;
         self.findings().largest_bytes = inventory.0.values().copied().max().unwrap_or(0);
         let has_lost_encryption = self.has_lost_encryption(&inventory);
         self.findings().has_lost_encryption = has_lost_encryption;
@@ -174,25 +181,33 @@ impl Archive {
 
         let period = unix_ms() / self.period_ms();
         let term = node.status().term;
-        let history = inventory.history_of(&marks(node));
-        let newest = history.and_then(|it| inventory.newest(it, (period + 1) * self.period_ms()));
+        let history = own_history(&store, &mut inventory, &self.shared, node, false).await?;
+        let id = inventory.history_of(&marks(node));
+        let newest = id.and_then(|it| inventory.newest(it, (period + 1) * self.period_ms()));
         self.findings().newest_unix_ms = newest;
+        let Some(mut history) = history else {
+            self.findings().due_since.get_or_insert_with(Instant::now);
+            ensure!(requests.is_empty(), "no current backup can be made without a quorum");
+            return Ok(FORMATION_PAUSE);
+        };
+
         let covered = newest.map(|time| time / self.period_ms());
-        let lacks_base = self.lacks_base(&inventory, node, *checked_term != Some(term));
+        let checks_author = *checked_term != Some(term);
+        let lacks_base = self.lacks_base(&store, &mut history, node, checks_author).await?;
         let is_urgent = lacks_base || !requests.is_empty();
-        if let Some(history) = history {
-            mark(&store, &inventory, history, node).await?;
+        if id == Some(history.id.as_str()) {
+            mark(&store, &inventory, &history.id, node).await?;
             if let Some(covered) = covered {
-                let pruned = self.prune(&store, &inventory, history, covered).await;
                 // A store that refuses to delete still gets the next backup.
-                self.note_pruning(node, pruned, report);
+                let pruned = self.prune(&store, &inventory, &history, covered, node).await;
+                self.findings().pruned = Some(pruned);
+                self.shared.has_pruned.notify_one();
             }
         }
 
         if !is_urgent && covered == Some(period) {
             self.findings().due_since = None;
-            let has_problem =
-                has_lost_encryption || node.task_errors().is_failing(self.tasks().retention);
+            let has_problem = has_lost_encryption || self.findings().undecided.is_some();
             return Ok(if has_problem { PROBLEM_PAUSE } else { self.schedule.every });
         }
 
@@ -219,33 +234,50 @@ impl Archive {
     /// Returns whether the archived log needs a new backup: because this node cannot continue it,
     /// or has another build or other recipients. Two builds that share a directory would take
     /// turns for ever, so the caller lets each make only one such backup in a term.
-    fn lacks_base(&self, inventory: &Inventory, node: &Node, checks_author: bool) -> bool {
+    async fn lacks_base(
+        &self,
+        store: &Store,
+        history: &mut History,
+        node: &Node,
+        checks_author: bool,
+    ) -> Result<bool> {
         if self.log_every.is_none() || !self.is_in_charge(node) || self.check_room().is_err() {
-            return false;
+            return Ok(false);
         }
-        let history = History::within(inventory, inventory.history_of(&marks(node)).unwrap_or(""));
-        let (Some(newest), Some(chain)) = (history.backups.last(), history.chains().pop()) else {
-            return true;
-        };
-        let is_own = self.is_author(inventory, newest);
-        node.applied_bytes_after(chain.last).is_none() || (checks_author && !is_own)
+        if history.backups.is_empty() || self.findings().is_chain_broken {
+            return Ok(true);
+        }
+        if !checks_author {
+            return Ok(false);
+        }
+
+        let authors = list_authors(store, &history.log_folder()).await?;
+        history.add_files(authors);
+        Ok(!self.is_author(history))
     }
 
     /// Fails if a directory has no room for pieces. It may share its disk with the data, and only a
     /// further backup lets retention free any space. Blocks.
     pub(super) fn check_room(&self) -> Result<()> {
+        if self.is_bucket() {
+            return Ok(());
+        }
+
         let Ok(space) = RealDisk.space(&self.schedule.directory) else { return Ok(()) };
         let needed = SPARE_BYTES.min(space.total_bytes / 10) + 2 * self.findings().largest_bytes;
         ensure!(
-            self.is_bucket() || space.free_bytes >= needed,
+            space.free_bytes >= needed,
             "its disk must keep {needed} bytes free; enlarge it, or lower --backup-keep"
         );
-        Ok(())
+
+        let Ok(disk) = statvfs(&self.schedule.directory) else { return Ok(()) };
+        check_inodes(disk.f_favail, disk.f_files)
     }
 
-    /// Returns whether a backup was made with the build and the recipients of this node.
-    pub(super) fn is_author(&self, inventory: &Inventory, backup: &BackupName) -> bool {
-        inventory.0.contains_key(&base_mark(backup, &self.author()))
+    /// Returns whether the newest backup was made with the build and the recipients of this node.
+    pub(super) fn is_author(&self, history: &History) -> bool {
+        let mark = history.backups.last().map(|newest| base_mark(newest, &self.author()));
+        mark.is_some_and(|it| history.authors.contains(&it))
     }
 
     fn author(&self) -> String {
@@ -265,25 +297,8 @@ impl Archive {
         // The plain schedule of a directory has no folder for its history.
         let loose = backups_beside(&self.schedule.directory.join("any"));
         let loose = loose.iter().filter_map(|it| Some(BackupOrigin::of(it).ok()?.time_unix_ms()));
-        let pieces = inventory.0.keys().filter_map(|it| PieceName::parse(it));
-        let pieces = pieces.filter(|it| !it.is_encrypted).map(|it| it.time_unix_ms);
         self.recipients.is_empty()
-            || loose.chain(pieces).chain(newest(false)).any(|it| it / 1000 > encrypted / 1000)
-    }
-
-    fn note_pruning(&self, node: &Node, mut pruned: Result<()>, report: Report<'_>) {
-        let cause = pruned.as_ref().err().and_then(|it| it.downcast_ref::<io::Error>());
-        let may_not_delete = self.is_bucket()
-            && cause.is_some_and(|it| it.kind() == io::ErrorKind::PermissionDenied);
-        self.findings().may_not_delete = may_not_delete;
-        if may_not_delete {
-            pruned = Ok(());
-        }
-
-        let task = self.tasks().retention;
-        if let Some(error) = node.task_errors().record(task, "remove old backups", &pruned) {
-            report(Notice::TaskFailed { task, error: &format!("{error:#}") });
-        }
+            || loose.chain(newest(false)).any(|it| it / 1000 > encrypted / 1000)
     }
 
     /// Returns for how long this node leaves a backup to others: less than half of a period.
@@ -311,8 +326,9 @@ impl Archive {
         };
         // Only now are the members current, so two nodes that begin a history give it one id.
         let marks = marks(node);
-        let history = inventory.history_of(&marks).or(marks.first().map(String::as_str));
-        let history = history.context("the cluster has no members")?;
+        let first_mark = marks.first().context("the cluster has no members")?;
+        let new = inventory.new_history(first_mark, &self.findings().closed);
+        let history = inventory.history_of(&marks).unwrap_or(&new);
         mark(store, inventory, history, node).await?;
         let lineage = lineage_mark(history, node);
         if !inventory.0.contains_key(&lineage) {
@@ -326,11 +342,9 @@ impl Archive {
             is_encrypted: !self.recipients.is_empty(),
         };
         // A crash leaves such a file in a directory, and its space may be needed now.
-        for unfinished in inventory.0.keys().filter(|it| it.starts_with(&format!("{history}/"))) {
-            if unfinished.ends_with(Replacement::EXTENSION) && !unfinished.contains(piece::FOLDER) {
-                store.delete(unfinished).await?;
-            }
-        }
+        let mut unfinished = Vec::from_iter(inventory.0.keys().cloned());
+        unfinished.retain(|it| it.starts_with(history) && it.ends_with(Replacement::EXTENSION));
+        store.delete(&unfinished).await?;
 
         self.findings().begun = Some(name.clone());
         let recipients = self.recipients.clone();
@@ -345,35 +359,44 @@ impl Archive {
 
         let path = self.schedule.directory.join(file);
         report(Notice::Made { path: &path, last: name.last });
-        self.findings().stored = Some(name);
+        let mut findings = self.findings();
+        findings.stored = Some(name);
+        findings.is_chain_broken = false;
         Ok(path)
     }
 
-    /// Deletes what newer, complete backups have replaced. Those of `period` stay in any case.
+    /// Deletes the backups that newer, complete ones have replaced. Those of `period` stay in any
+    /// case. Returns the oldest that is left, if this node has to delete the pieces before it.
     async fn prune(
         &self,
         store: &Store,
         inventory: &Inventory,
-        history: &str,
+        history: &History,
         period: u64,
-    ) -> Result<()> {
-        let mut kept = inventory.backups();
-        kept.retain(|it| it.history == history);
-        for old in inventory.surplus(history, self.period_ms(), self.schedule.keep) {
-            if old.time_unix_ms / self.period_ms() != period {
-                store.delete(&old.to_string()).await?;
-                kept.remove(&old);
-            }
-        }
+        node: &Node,
+    ) -> Result<Option<BackupName>> {
+        let mut surplus = inventory.surplus(&history.id, self.period_ms(), self.schedule.keep);
+        surplus.retain(|old| old.time_unix_ms / self.period_ms() != period);
+        store.delete(&Vec::from_iter(surplus.iter().map(BackupName::to_string))).await?;
 
-        // The pieces go last, so that a backup which could not be deleted keeps its chain.
-        let Some(oldest) = kept.first() else { return Ok(()) };
-        let pieces = Vec::from_iter(inventory.0.keys().filter(|it| is_surplus(it, oldest)));
-        for some in pieces.chunks(DELETIONS) {
-            try_join_all(some.iter().map(|name| store.delete(name))).await?;
+        // A follower has made the backup if the leader cannot reach the store.
+        let has_made_newest = self.findings().stored.as_ref() == history.backups.last();
+        if !self.is_in_charge(node) && !has_made_newest {
+            return Ok(None);
         }
-        Ok(())
+        Ok(history.backups.iter().find(|it| !surplus.contains(it)).cloned())
     }
+}
+
+/// File systems that do not count their inodes report 0 for one of these numbers.
+fn check_inodes(free: u64, all: u64) -> Result<()> {
+    let needed = (all / 10).clamp(SPARE_INODES[0], SPARE_INODES[1]);
+    ensure!(
+        free == 0 || all == 0 || free >= needed,
+        "its disk must keep {needed} inodes free; enlarge it, lower --backup-keep, or raise \
+         --backup-log-every"
+    );
+    Ok(())
 }
 
 /// What calls for another round when it changes.
@@ -396,4 +419,19 @@ async fn mark(store: &Store, inventory: &Inventory, history: &str, node: &Node) 
         store.put(&name, 0, |_| Ok(())).await?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pieces_leave_a_tenth_of_the_inodes_where_those_are_counted() {
+        for (free, all) in [(6_553, 65_536), (100_000, 1 << 30), (0, 0), (0, 1000), (5, 0)] {
+            assert!(check_inodes(free, all).is_ok(), "{free} of {all}");
+        }
+        for (free, all) in [(6_552, 65_536), (99_999, 1 << 30), (20, 50)] {
+            assert!(check_inodes(free, all).is_err(), "{free} of {all}");
+        }
+    }
 }

@@ -1,6 +1,5 @@
 //! The objects below a prefix of an S3 bucket.
 
-use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -8,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
-use futures_util::TryStreamExt as _;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::Checksum;
 use object_store::path::Path;
 use object_store::{
@@ -18,7 +17,7 @@ use object_store::{
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 
-use crate::backup::answer::{answer, failed};
+use crate::backup::answer::{ANSWER_TIMEOUT, answer, answer_within, failed};
 use crate::backup::credentials;
 use crate::backup::download::Download;
 use crate::backup::output::BLOCK_BYTES;
@@ -28,6 +27,9 @@ const PART_BYTES: u64 = 8 << 20;
 
 /// Number of parts to aim for at most. S3 takes 10,000, and the size is only an estimate.
 const PARTS: u64 = 4000;
+
+/// Time for a page of pieces. A bucket with versioning walks over all deleted ones before it.
+const PAGE_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Retries of the parts of an upload. They span at least a minute, because all earlier parts are
 /// lost with the one that fails.
@@ -81,19 +83,47 @@ impl Bucket {
     }
 
     fn path(&self, name: &str) -> Result<Path> {
-        Ok(Path::parse(format!("{}/{name}", self.prefix))?)
+        let whole = format!("{}/{name}", self.prefix);
+        Ok(Path::parse(whole.trim_matches('/'))?)
     }
 
-    pub(super) async fn list(&self) -> Result<BTreeMap<String, u64>> {
-        let mut objects = self.client.list(Some(&self.prefix));
-        let mut sizes = BTreeMap::new();
-        while let Some(object) = answer(objects.try_next()).await? {
-            if let Some(parts) = object.location.prefix_match(&self.prefix) {
-                sizes.insert(Path::from_iter(parts).into(), object.size);
+    /// Returns the objects directly in a folder with their sizes, and its subfolders.
+    pub(super) async fn children(&self, folder: &str) -> Result<(Vec<(String, u64)>, Vec<String>)> {
+        let found = answer(self.client.list_with_delimiter(Some(&self.path(folder)?))).await?;
+        self.was_listed.store(true, Ordering::Relaxed);
+
+        let name = |path: &Path| path.filename().map(String::from);
+        let files = found.objects.iter().filter_map(|it| Some((name(&it.location)?, it.size)));
+        Ok((files.collect(), found.common_prefixes.iter().filter_map(name).collect()))
+    }
+
+    /// Returns the objects in a folder whose names follow `after`, until one is not wanted.
+    pub(super) async fn files_after(
+        &self,
+        folder: &str,
+        after: &str,
+        mut is_wanted: impl FnMut(&str) -> bool + Send,
+    ) -> Result<Vec<(String, u64)>> {
+        let folder = self.path(folder)?;
+        let mut objects = if after.is_empty() {
+            self.client.list(Some(&folder))
+        } else {
+            self.client.list_with_offset(Some(&folder), &Path::parse(format!("{folder}/{after}"))?)
+        };
+
+        let was_listed = self.was_listed.load(Ordering::Relaxed);
+        let limit = if was_listed { PAGE_TIMEOUT } else { ANSWER_TIMEOUT };
+        let mut files = Vec::new();
+        while let Some(object) = answer_within(limit, objects.try_next()).await? {
+            let Some(parts) = object.location.prefix_match(&folder) else { continue };
+            let name = String::from(Path::from_iter(parts));
+            if !is_wanted(&name) {
+                break;
             }
+            files.push((name, object.size));
         }
         self.was_listed.store(true, Ordering::Relaxed);
-        Ok(sizes)
+        Ok(files)
     }
 
     /// The object appears only after `write` has succeeded.
@@ -174,8 +204,14 @@ impl Bucket {
     }
 
     /// If the keys lack the right, the error is of the kind `PermissionDenied`.
-    pub(super) async fn delete(&self, name: &str) -> Result<()> {
-        match answer(self.client.delete(&self.path(name)?)).await {
+    pub(super) async fn delete(&self, names: &[String]) -> Result<()> {
+        let mut paths = Vec::new();
+        for name in names {
+            paths.push(Ok(self.path(name)?));
+        }
+
+        let deletions = self.client.delete_stream(stream::iter(paths).boxed());
+        match answer(deletions.try_collect::<Vec<_>>()).await.map(drop) {
             Err(error) if error.to_string().contains("AccessDenied") => {
                 Err(io::Error::new(io::ErrorKind::PermissionDenied, error).into())
             }
@@ -252,10 +288,10 @@ mod tests {
                     is_whole.then_some(()).context("the log has changed")
                 });
                 assert_eq!(stored.await.is_ok(), is_whole);
-                let expected = BTreeMap::from_iter(is_whole.then(|| ("b/c".to_owned(), length)));
-                assert_eq!(bucket.list().await.unwrap(), expected);
+                let expected = Vec::from_iter(is_whole.then(|| ("b/c".to_owned(), length)));
+                assert_eq!(bucket.files_after("", "", |_| true).await.unwrap(), expected);
             }
-            bucket.delete("b/c").await.unwrap();
+            bucket.delete(&["b/c".into()]).await.unwrap();
         }
     }
 }

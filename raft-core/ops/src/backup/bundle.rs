@@ -15,9 +15,10 @@ use tokio::task::spawn_blocking;
 use crate::backup::encryption::Identity;
 use crate::backup::inventory::BackupName;
 use crate::backup::piece::PieceName;
+use crate::backup::refusal::Refusal;
 use crate::backup::rewind::{Rewound, check_no_gap};
-use crate::backup::shelf::{Route, is_location, or_newest};
-use crate::backup::source::{self, BUNDLE_MAGIC, Input};
+use crate::backup::shelf::{Route, doubt, is_location, or_newest};
+use crate::backup::source::{BUNDLE_MAGIC, Input};
 use crate::cli::output::{line, warning};
 
 /// More than the longest size and name.
@@ -26,21 +27,26 @@ const LINE_BYTES: u64 = 256;
 /// Creates a bundle with all that a moment needs, as far as the names show that. Without a
 /// moment, it takes the newest state of a location. A backup without an archived log is copied.
 pub async fn pack(source: &Path, moment: Option<Moment>, file: &Path) -> Result<()> {
-    let (source, moment) = or_newest(source, moment).await?;
+    Box::pin(pack_source(source, moment, file)).await.map_err(Refusal::without_commands)
+}
+
+async fn pack_source(source: &Path, moment: Option<Moment>, file: &Path) -> Result<()> {
+    let (source, moment) = or_newest(source, moment, None).await?;
+    doubt(&source, None).await.iter().for_each(|it| warning(it));
     if let Some(moment) = moment
-        && let Some(route) = Route::find(&source, moment).await?
+        && let Some(route) = Route::find(&source, moment, None).await?
     {
         return pack_route(route, moment, file).await;
     }
     Input::open(&source).await?.save(None, file.into()).await
 }
 
-async fn pack_route(route: Route, moment: Moment, file: &Path) -> Result<()> {
-    let Route { shelf, history, bases } = route;
+async fn pack_route(mut route: Route, moment: Moment, file: &Path) -> Result<()> {
     // The first backup may turn out to be just after a time, and only the key can show that.
-    let base = bases.iter().find(|it| moment.includes(it.last.index, it.time_unix_ms + 1000));
-    let base = base.or(bases.last()).context("there is no backup")?;
-    source::doubt(&history.path(base), false).await.iter().for_each(|it| warning(it));
+    let base = route.bases.iter().find(|it| moment.includes(it.last.index, it.time_unix_ms + 1000));
+    let base = base.or(route.bases.last()).context("there is no backup")?.clone();
+    route.list_from(&base, moment).await?;
+    let Route { shelf, history, .. } = route;
 
     let mut last = base.last;
     let mut last_unix_ms = base.time_unix_ms;
@@ -58,17 +64,16 @@ async fn pack_route(route: Route, moment: Moment, file: &Path) -> Result<()> {
 
     // Pieces that overlap come along, since one may have to stand in for another.
     let pieces = history.pieces.iter().filter(|it| it.last > base.last && it.after < last);
-    let mut names = vec![base.to_string()];
-    names.extend(pieces.map(ToString::to_string));
+    let size = shelf.inventory.0.get(&history.name_of(&base)).copied().unwrap_or_default();
+    let mut files = vec![(base.to_string(), size)];
+    files.extend(pieces.map(|it| (it.to_string(), it.bytes)));
 
     let mut bundle = NamedTempFile::new_in(file.with_file_name("."))?;
     bundle.write_all(BUNDLE_MAGIC)?;
-    for name in names {
-        let path = history.path(&name);
-        let size = shelf.files.get(&path).copied().unwrap_or_default();
+    for (name, size) in files {
         writeln!(bundle, "{size} {name}")?;
 
-        let mut input = shelf.open(path).await?;
+        let mut input = shelf.open(history.name_of(&name)).await?;
         let mut to = bundle.as_file().try_clone()?;
         let copied = spawn_blocking(move || io::copy(&mut input.bytes, &mut to)).await??;
         ensure!(copied == size, "{name} has changed meanwhile; try again");
@@ -96,8 +101,8 @@ pub async fn save(
         }
     }
 
-    let rewound = Rewound::of(from, Some(moment), identity, scratch.path()).await?;
-    source::doubt(&rewound.base, false).await.iter().for_each(|it| warning(it));
+    let rewound = Rewound::of(from, Some(moment), identity, scratch.path()).await;
+    let rewound = rewound.map_err(Refusal::without_commands)?;
     Input::open(&rewound.plain.path).await?.save(None, file).await?;
     line(&rewound.ending().unwrap_or_default());
     Ok(())

@@ -1,5 +1,6 @@
 //! What the tasks of one location of backups share with each other, and with `status`.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -14,13 +15,22 @@ pub(super) struct Tasks {
     pub(super) backups: &'static str,
     pub(super) log: &'static str,
     pub(super) retention: &'static str,
+    pub(super) history: &'static str,
 }
 
-pub(super) const OF_DIRECTORY: Tasks =
-    Tasks { backups: "backup", log: "backup-log", retention: "backup-retention" };
+pub(super) const OF_DIRECTORY: Tasks = Tasks {
+    backups: "backup",
+    log: "backup-log",
+    retention: "backup-retention",
+    history: "backup-history",
+};
 
-pub(super) const OF_BUCKET: Tasks =
-    Tasks { backups: "upload", log: "upload-log", retention: "upload-retention" };
+pub(super) const OF_BUCKET: Tasks = Tasks {
+    backups: "upload",
+    log: "upload-log",
+    retention: "upload-retention",
+    history: "upload-history",
+};
 
 #[derive(Debug, Default)]
 pub(super) struct Findings {
@@ -36,6 +46,22 @@ pub(super) struct Findings {
     pub(super) busy_since: Option<Instant>,
     /// Whether plain backups follow encrypted ones.
     pub(super) has_lost_encryption: bool,
+    /// Whether plain pieces follow encrypted backups.
+    pub(super) has_plain_pieces: bool,
+    /// Whether this node's log continues no chain, so that the pieces need a new backup.
+    pub(super) is_chain_broken: bool,
+    /// Index at which the log has ended at the start, if this node was the only member then.
+    pub(super) sole_start: Option<u64>,
+    /// Whether the location was compared with the log. Until then, nothing is stored or deleted.
+    pub(super) is_checked: bool,
+    /// The history that has passed the last comparison.
+    pub(super) history: Option<String>,
+    /// The histories of this cluster that hold another past than its log.
+    pub(super) closed: BTreeSet<String>,
+    /// One of them about which the operator has yet to decide.
+    pub(super) undecided: Option<String>,
+    /// What the last round has left to `retention.rs`.
+    pub(super) pruned: Option<anyhow::Result<Option<BackupName>>>,
     /// Whether the keys lack the right to delete, which may be meant to protect the backups.
     pub(super) may_not_delete: bool,
     /// The last backup that this node has begun. Pieces can follow it while it is being stored.
@@ -56,6 +82,14 @@ pub(super) struct Archived {
     pub(super) index: u64,
     /// When this node had applied nothing beyond that index.
     pub(super) was_current: Instant,
+    /// If not, the location may lack much more, and `was_current` is when that came into doubt.
+    pub(super) is_known: bool,
+}
+
+impl Archived {
+    pub(super) fn unknown() -> Archived {
+        Archived { index: 0, was_current: Instant::now(), is_known: false }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -79,6 +113,8 @@ pub(super) struct Shared {
     findings: Mutex<Findings>,
     /// Ends the pause between two rounds of backups.
     pub(super) wake: Notify,
+    /// Says that `pruned` is set.
+    pub(super) has_pruned: Notify,
 }
 
 impl Shared {

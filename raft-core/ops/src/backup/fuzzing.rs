@@ -2,6 +2,9 @@
 
 use std::fs;
 
+use raft_core::offline::join::Moment;
+
+use crate::backup::choice::choose;
 use crate::backup::encryption::{Identity, Recipients};
 use crate::backup::history::History;
 use crate::backup::inventory::{BackupName, Inventory};
@@ -35,7 +38,7 @@ pub fn listing(names: &str) -> bool {
         assert!(surplus.history == newest.history && surplus < *newest, "{surplus} is deleted");
     }
 
-    let history = History::within(&inventory, &newest.history);
+    let history = History::among(names.lines(), &newest.history);
     assert!(history.chains().iter().all(|it| it.first.index <= it.last.index));
     for piece in history.pieces_after(newest.last).map(ToString::to_string) {
         assert!(inventory.0.contains_key(&piece), "{piece} is not in the store");
@@ -44,7 +47,12 @@ pub fn listing(names: &str) -> bool {
     for name in inventory.0.keys().filter(|name| is_surplus(name, newest)) {
         assert!(name.starts_with(&newest.history), "{name} of another history is deleted");
     }
-    assert_ne!(inventory.longer_history(newest, false).as_ref(), Some(newest));
+
+    let span = |it: &BackupName| History::among(names.lines(), &it.history).span("".as_ref());
+    let spans = Vec::from_iter(backups.iter().filter_map(span));
+    if let Err(doubt) = choose(&spans, Moment::Latest) {
+        assert!(doubt.candidates.len() > 1, "one history is in doubt");
+    }
     true
 }
 

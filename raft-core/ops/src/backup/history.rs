@@ -4,24 +4,36 @@
 //! committed entries, so they agree where they do.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fmt::Display;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use raft_core::Position;
 
-use crate::backup::inventory::{BackupName, Inventory};
-use crate::backup::piece::PieceName;
+use crate::backup::choice::{Lineage, Span};
+use crate::backup::inventory::{ABANDONED, BackupName, CLOSED, Inventory, NO_ID, RESTORED};
+use crate::backup::piece::{FOLDER, PieceName, is_piece};
 
+/// One folder. Each node's directory can have its own copy of a history.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    /// What precedes the id in the paths. Each node's directory can have its own copy of a history.
-    pub(crate) parent: String,
+    /// The name of the folder in its store, with a final slash. It is empty for the store itself.
+    pub(crate) folder: String,
     pub(crate) id: String,
     /// Ordered by position.
     pub(crate) backups: Vec<BackupName>,
-    /// Ordered by their beginnings, and then the longest first.
+    /// Those that were listed, ordered by their beginnings, and then the longest first.
     pub(crate) pieces: Vec<PieceName>,
+    /// Index of the backup from which on the pieces were listed; 0 if all were.
+    pub(super) listed_from: Option<u64>,
+    /// The marks of `base_mark` that were listed.
+    pub(super) authors: BTreeSet<String>,
+    /// Files that end like pieces, but whose names cannot be read.
+    pub(super) strays: Vec<String>,
+    pub(super) lineage: Option<Lineage>,
+    marks: BTreeSet<String>,
+    is_closed: bool,
+    is_abandoned: bool,
 }
 
 /// A backup and the pieces that follow it without a gap. All of its positions can be restored.
@@ -34,37 +46,88 @@ pub(crate) struct Chain {
 }
 
 impl History {
-    /// Sorts paths into their histories. One whose first upload is not complete has no backup.
-    pub(crate) fn group(paths: impl IntoIterator<Item: AsRef<str>>) -> Vec<History> {
-        let mut all = BTreeMap::<_, History>::new();
-        for path in paths {
-            let path = path.as_ref();
-            let parent =
-                |name: &dyn Display| path[..path.len() - name.to_string().len()].to_owned();
-            if let Some(name) = PieceName::parse(path) {
-                all.entry((parent(&name), name.history.clone())).or_default().pieces.push(name);
-            } else if let Some(name) = BackupName::parse(path) {
-                all.entry((parent(&name), name.history.clone())).or_default().backups.push(name);
-            }
+    /// Returns a history without its pieces. One whose first upload is not complete has no backup.
+    pub(super) fn in_folder(inventory: &Inventory, folder: &str, id: &str) -> History {
+        let mut history = History { folder: folder.into(), id: id.into(), ..History::default() };
+        if id != NO_ID {
+            history.marks.insert(id.into());
+        }
+        if !inventory.0.contains_key(&history.log_folder()) {
+            history.listed_from = Some(0);
         }
 
-        let sorted = all.into_iter().map(|((parent, id), mut history)| {
-            history.backups.sort();
-            history.pieces.sort_by_key(|it| (it.after.index, Reverse(it.last.index)));
-            History { parent, id, ..history }
+        let names = inventory.0.range(folder.to_owned()..).map(|(name, _)| name);
+        for name in names.map_while(|name| name.strip_prefix(folder)) {
+            if let Some(mark) = name.strip_prefix("members/") {
+                history.marks.insert(mark.into());
+            } else if let Some(mark) = name.strip_prefix("lineage/") {
+                let id = mark.trim_end_matches(RESTORED).into();
+                history.lineage = Some(Lineage { id, is_restored: mark.ends_with(RESTORED) });
+            }
+            history.backups.extend(BackupName::of_file(id, name));
+            history.is_closed |= name == CLOSED;
+            history.is_abandoned |= name == ABANDONED;
+        }
+        history.backups.sort();
+        history
+    }
+
+    pub(super) fn log_folder(&self) -> String {
+        format!("{}log/", self.folder)
+    }
+
+    /// Adds files of the folder `log`, with their sizes.
+    pub(super) fn add_files(&mut self, files: impl IntoIterator<Item = (String, u64)>) {
+        let mut pieces = Vec::new();
+        for (file, bytes) in files {
+            if let Some(piece) = PieceName::of_file(&self.id, &file) {
+                pieces.push(PieceName { bytes, ..piece });
+            } else if is_piece(&file) {
+                self.strays.push(format!("{}{file}", self.log_folder()));
+            } else if file.ends_with(".base") {
+                self.authors.insert(format!("{}{FOLDER}{file}", self.id));
+            }
+        }
+        self.add_pieces(pieces);
+    }
+
+    pub(super) fn add_pieces(&mut self, pieces: Vec<PieceName>) {
+        self.pieces.extend(pieces);
+        self.pieces.sort_by_key(|it| {
+            (it.after.index, Reverse(it.last.index), it.time_unix_ms, it.is_encrypted)
         });
-        sorted.collect()
+        self.pieces.dedup();
     }
 
-    /// Returns a history of a node's own location. It is empty if it has no files.
-    pub(crate) fn within(inventory: &Inventory, id: &str) -> History {
-        let names = inventory.0.iter().filter(|(_, size)| **size > 0).map(|(name, _)| name);
-        let mut all = History::group(names).into_iter();
-        all.find(|it| it.parent.is_empty() && it.id == id).unwrap_or_default()
+    /// Returns the name that a backup or a piece has in the store.
+    pub(crate) fn name_of(&self, file: impl Display) -> String {
+        format!("{}{}", self.folder, &file.to_string()[self.id.len() + 1..])
     }
 
-    pub(crate) fn path(&self, name: impl Display) -> PathBuf {
-        format!("{}{name}", self.parent).into()
+    /// Returns the path or URL of the folder.
+    pub(crate) fn path(&self, location: &Path) -> PathBuf {
+        match self.folder.strip_suffix('/') {
+            Some(folder) => location.join(folder),
+            None => location.into(),
+        }
+    }
+
+    /// Describes the history for a choice. It is `None` if there is neither backup nor piece.
+    pub(crate) fn span(&self, location: &Path) -> Option<Span> {
+        let of_backup = self.backups.first().map(|it| (it.last, it.time_unix_ms));
+        let of_piece = self.pieces.first().map(|it| (it.last, it.time_unix_ms));
+        let (first, first_unix_ms) = of_backup.or(of_piece)?;
+        Some(Span {
+            paths: vec![self.path(location)],
+            marks: self.marks.clone(),
+            lineage: self.lineage.clone(),
+            first,
+            first_unix_ms,
+            last: self.end(),
+            last_unix_ms: self.end_unix_ms(),
+            closed_id: self.is_closed.then(|| self.id.clone()),
+            is_abandoned: self.is_abandoned,
+        })
     }
 
     /// Returns the pieces that continue a position, up to the first gap.
@@ -80,17 +143,39 @@ impl History {
 
     /// Returns the chains, the oldest first. There is a gap between each two.
     pub(crate) fn chains(&self) -> Vec<Chain> {
+        self.chains_from(self.backups.iter().map(|it| (it.last, it.time_unix_ms)))
+    }
+
+    /// Works like [`History::chains`], but takes the pieces that were not listed to have no gap.
+    pub(super) fn listed_chains(&self) -> Vec<Chain> {
+        let (Some(1..), Some(piece), Some(oldest)) =
+            (self.listed_from, self.pieces.first(), self.backups.first())
+        else {
+            return self.chains();
+        };
+
+        let newest = self.backups.last().unwrap_or(oldest);
+        let start = piece.after.min(newest.last).max(oldest.last);
+        let backups = self.backups.iter().map(|it| (it.last, it.time_unix_ms));
+        let mut starts = Vec::from_iter(backups.filter(|(last, _)| *last >= start));
+        if starts.first().is_none_or(|(last, _)| *last != start) {
+            starts.insert(0, (start, 0));
+        }
+        self.chains_from(starts)
+    }
+
+    fn chains_from(&self, starts: impl IntoIterator<Item = (Position, u64)>) -> Vec<Chain> {
         let mut chains = Vec::<Chain>::new();
-        for backup in &self.backups {
-            if chains.last().is_some_and(|it| backup.last.index <= it.last.index) {
+        for (first, first_unix_ms) in starts {
+            if chains.last().is_some_and(|it| first.index <= it.last.index) {
                 continue;
             }
-            let end = self.pieces_after(backup.last).last();
+            let end = self.pieces_after(first).last();
             chains.push(Chain {
-                first: backup.last,
-                first_unix_ms: backup.time_unix_ms,
-                last: end.map_or(backup.last, |it| it.last),
-                last_unix_ms: end.map_or(0, |it| it.time_unix_ms).max(backup.time_unix_ms),
+                first,
+                first_unix_ms,
+                last: end.map_or(first, |it| it.last),
+                last_unix_ms: end.map_or(0, |it| it.time_unix_ms).max(first_unix_ms),
             });
         }
         chains
@@ -115,14 +200,31 @@ impl History {
     }
 }
 
+#[cfg(any(test, feature = "fuzzing"))]
+impl History {
+    /// Returns a history from names that include those of its pieces.
+    pub(super) fn among(names: impl IntoIterator<Item: AsRef<str>>, folder: &str) -> History {
+        let inventory = Inventory(names.into_iter().map(|it| (it.as_ref().into(), 1)).collect());
+        let id = folder.rsplit('/').next().unwrap_or_default();
+        let mut history = History::in_folder(&inventory, &format!("{folder}/"), id);
+
+        let log = history.log_folder();
+        let files = inventory.0.keys().filter_map(|name| name.strip_prefix(&log));
+        history.add_files(files.filter(|it| !it.contains('/')).map(|it| (it.into(), 1)));
+        history
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::backup::location::is_backup;
     use crate::backup::piece::is_surplus;
 
+    const OURS: &str = "00000000000000aa";
+
     fn names() -> Vec<String> {
-        let folder = "00000000000000aa";
+        let folder = OURS;
         let backups = [5, 12, 40].map(|at| format!("{folder}/20270101T000000Z-T1-I{at}.backup"));
         let pieces = [(5, 9), (5, 10), (9, 12), (10, 15), (15, 20), (21, 30), (35, 45)]
             .map(|(from, to)| format!("{folder}/log/20270101T000000Z_T1-I{from}_T1-I{to}.piece"));
@@ -133,7 +235,11 @@ mod tests {
     }
 
     fn spans(names: &[String]) -> Vec<(u64, u64)> {
-        History::group(names)[0].chains().iter().map(|it| (it.first.index, it.last.index)).collect()
+        History::among(names, OURS)
+            .chains()
+            .iter()
+            .map(|it| (it.first.index, it.last.index))
+            .collect()
     }
 
     #[test]
@@ -142,14 +248,24 @@ mod tests {
     }
 
     #[test]
+    fn pieces_that_were_not_listed_are_no_gap() {
+        let mut history = History::among(names(), OURS);
+        history.pieces.retain(|it| it.after.index >= 15);
+        history.listed_from = Some(40);
+        let chains = history.listed_chains();
+        let spans = Vec::from_iter(chains.iter().map(|it| (it.first.index, it.last.index)));
+        assert_eq!(spans, [(15, 20), (40, 45)]);
+    }
+
+    #[test]
     fn a_new_backup_does_not_make_a_dead_archive_look_current() {
         let archived = |name: &str| {
             let all = [names(), vec![format!("00000000000000aa/{name}")]].concat();
-            History::group(all)[0].archived_unix_ms().unwrap()
+            History::among(all, OURS).archived_unix_ms().unwrap()
         };
         let with_piece = archived("log/20270101T010000Z_T1-I45_T1-I50.piece");
         assert_eq!(archived("20270101T010000Z-T1-I50.backup"), with_piece - 3_600_000);
-        assert_eq!(History::group(&names()[..3])[0].archived_unix_ms(), None);
+        assert_eq!(History::among(&names()[..3], OURS).archived_unix_ms(), None);
     }
 
     #[test]

@@ -4,11 +4,13 @@
 //! HISTORY/20270101T120000Z-T5-I77.backup.age    time and last position; `.age` if encrypted
 //! HISTORY/members/MARK                          empty; one for each data directory that took part
 //! HISTORY/lineage/ID[.restored]                 empty; the installation, and how the history began
+//! HISTORY/closed                                empty; its cluster was set back, and has left it
+//! HISTORY/abandoned                             empty; the operator does not want it chosen
 //! ```
 //!
 //! Invariant: a cluster counts and deletes only in a history that has the mark of one of its
-//! members. A mark derives from the random id of a data directory, so neither a reinstallation nor
-//! a restored cluster has one, even under the same cluster id.
+//! members, and is not closed. A mark derives from the random id of a data directory, so neither a
+//! reinstallation nor a restored cluster has one, even under the same cluster id.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,8 +22,13 @@ use crate::clock::utc;
 
 pub(super) const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
 const LINEAGE: &str = "/lineage/";
-const RESTORED: &str = ".restored";
+pub(super) const RESTORED: &str = ".restored";
 const MEMBERS: &str = "/members/";
+pub(super) const CLOSED: &str = "closed";
+pub(super) const ABANDONED: &str = "abandoned";
+
+/// Stands for the id of a history whose folder has another name, or is not known.
+pub(super) const NO_ID: &str = "0000000000000000";
 
 /// Length of a mark, and of the id of a history, which is its first mark.
 const MARK_BYTES: usize = 8;
@@ -48,6 +55,11 @@ impl BackupName {
             is_encrypted: extension == "backup.age",
         };
         path.ends_with(&name.to_string()).then_some(name)
+    }
+
+    /// Reads the name of a file, whatever its folder is called.
+    pub(super) fn of_file(history: &str, file: &str) -> Option<BackupName> {
+        BackupName::parse(&format!("{history}/{file}")).filter(|_| !file.contains('/'))
     }
 }
 
@@ -83,15 +95,34 @@ pub(crate) fn marks(node: &Node) -> BTreeSet<String> {
     hashes.map(|hash| hex::encode(&hash[..MARK_BYTES])).collect()
 }
 
-/// The sizes of all that a store holds, by name.
+/// The sizes of the files in a store, by name. `HISTORY/log/` stands for all in that folder.
+#[derive(Default)]
 pub(crate) struct Inventory(pub(crate) BTreeMap<String, u64>);
 
 impl Inventory {
+    /// Returns the history to which a cluster with these marks adds.
     pub(crate) fn history_of(&self, marks: &BTreeSet<String>) -> Option<&str> {
-        let mut all = self.0.keys().filter_map(|name| name.split_once(MEMBERS));
-        all.find_map(|(history, mark)| {
-            (is_mark(history) && marks.contains(mark)).then_some(history)
-        })
+        self.histories_of(marks).into_iter().find(|history| !self.has(history, CLOSED))
+    }
+
+    /// Returns all histories that have one of these marks, also those that are closed.
+    pub(super) fn histories_of(&self, marks: &BTreeSet<String>) -> BTreeSet<&str> {
+        let all = self.0.keys().filter_map(|name| name.split_once(MEMBERS));
+        let own = all.filter(|(history, mark)| is_mark(history) && marks.contains(*mark));
+        own.map(|(history, _)| history).collect()
+    }
+
+    /// Returns the id with which a cluster begins a history. All its nodes come to the same one.
+    pub(super) fn new_history(&self, first_mark: &str, closed: &BTreeSet<String>) -> String {
+        let mut id = first_mark.to_owned();
+        while closed.contains(&id) || self.has(&id, CLOSED) {
+            id = hex::encode(&Sha256::digest(&id)[..MARK_BYTES]);
+        }
+        id
+    }
+
+    pub(super) fn has(&self, history: &str, file: &str) -> bool {
+        self.0.contains_key(&format!("{history}/{file}"))
     }
 
     /// Returns the names of the marks that a history lacks.
@@ -124,39 +155,6 @@ impl Inventory {
             periods.len() <= keep
         });
         surplus.collect()
-    }
-
-    /// Returns a backup of another history that has come further than that of `chosen` ever did. A
-    /// restore continues the index, and a reinstallation begins anew. A history that a restore has
-    /// left behind does not count. `is_restored` is what the content of `chosen` has shown.
-    pub(crate) fn longer_history(
-        &self,
-        chosen: &BackupName,
-        is_restored: bool,
-    ) -> Option<BackupName> {
-        let newest =
-            BTreeMap::from_iter(self.backups().into_iter().map(|it| (it.history.clone(), it)));
-        // Releases before 0.1.3 have recorded no lineage.
-        let lineages = BTreeMap::from_iter(self.0.keys().filter_map(|it| it.split_once(LINEAGE)));
-        let lineage = |of: &BackupName| lineages.get(&*of.history).copied();
-
-        let replaces = |later: &BackupName, earlier: &BackupName| {
-            let began_by_restore = lineage(later).is_some_and(|it| it.ends_with(RESTORED))
-                || (is_restored && later.history == chosen.history);
-            let is_related = lineage(later).zip(lineage(earlier)).is_none_or(|(later, earlier)| {
-                later.trim_end_matches(RESTORED) == earlier.trim_end_matches(RESTORED)
-            });
-            // The terms of a restored cluster begin above all earlier ones.
-            let is_later =
-                later.last.term > earlier.last.term && later.time_unix_ms >= earlier.time_unix_ms;
-            began_by_restore && is_related && is_later
-        };
-
-        let current = newest.values().filter(|it| {
-            it.history == chosen.history || !newest.values().any(|later| replaces(later, it))
-        });
-        let longest = current.max_by_key(|it| (it.last.index, it.history == chosen.history));
-        longest.filter(|it| it.history != chosen.history).cloned()
     }
 }
 
@@ -205,23 +203,13 @@ mod tests {
     }
 
     #[test]
-    fn a_history_that_a_restore_has_left_behind_is_not_recommended() {
-        let ours = inventory().backups().pop_first().unwrap();
-        assert_eq!(inventory().longer_history(&ours, true), None);
+    fn a_closed_history_is_never_continued_or_begun_again() {
+        let mut inventory = inventory();
+        inventory.0.insert(format!("{OURS}/{CLOSED}"), 0);
+        assert_eq!(inventory.history_of(&["one".into()].into()), None);
 
-        for (lineage, is_doubted) in [("same", false), ("other", true)] {
-            let mut inventory = inventory();
-            inventory.0.insert(format!("{OURS}/lineage/same.restored"), 0);
-            inventory.0.insert(format!("00000000000000bb/lineage/{lineage}"), 0);
-            assert_eq!(inventory.longer_history(&ours, false).is_some(), is_doubted);
-        }
-    }
-
-    #[test]
-    fn only_the_backups_of_a_shorter_history_are_doubted() {
-        for backup in inventory().backups() {
-            let longer = inventory().longer_history(&backup, false).map(|it| it.last.index);
-            assert_eq!(longer, (backup.history == OURS).then_some(900));
-        }
+        let second = inventory.new_history(OURS, &BTreeSet::new());
+        let third = inventory.new_history(OURS, &[second.clone()].into());
+        assert!(is_mark(&second) && second != OURS && third != second && third != OURS);
     }
 }

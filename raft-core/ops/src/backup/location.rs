@@ -38,7 +38,13 @@ pub(crate) fn backups_beside(file: &Path) -> Vec<PathBuf> {
 
 pub(crate) fn is_backup(path: &Path) -> bool {
     let name = path.to_string_lossy();
-    name.ends_with(".backup") || name.ends_with(".backup.age")
+    let file = name.rsplit('/').next().unwrap_or_default();
+    (name.ends_with(".backup") || name.ends_with(".backup.age")) && !is_attachment(file)
+}
+
+/// Returns whether a name is one that macOS gives the attributes of the file beside it.
+pub(super) fn is_attachment(name: &str) -> bool {
+    name.starts_with("._")
 }
 
 /// Returns why no cluster may form, given whether a `location` of this `kind` has backups.

@@ -22,6 +22,8 @@ pub(crate) struct PieceName {
     /// Log time of the last command so far. The name has only its whole seconds.
     pub(crate) time_unix_ms: u64,
     pub(crate) is_encrypted: bool,
+    /// Size of the file, if the name is from a listing.
+    pub(crate) bytes: u64,
 }
 
 impl PieceName {
@@ -36,8 +38,14 @@ impl PieceName {
             after: fields.next()?.parse().ok()?,
             last: fields.next()?.parse().ok()?,
             is_encrypted: extension == "piece.age",
+            bytes: 0,
         };
         (name.after.index < name.last.index && path.ends_with(&name.to_string())).then_some(name)
+    }
+
+    /// Reads the name of a file, whatever its folder is called.
+    pub(super) fn of_file(history: &str, file: &str) -> Option<PieceName> {
+        PieceName::parse(&format!("{history}{FOLDER}{file}"))
     }
 }
 
@@ -48,6 +56,11 @@ impl fmt::Display for PieceName {
         let extension = if self.is_encrypted { "piece.age" } else { "piece" };
         write!(f, "{history}{FOLDER}{time}_{after}_{last}.{extension}")
     }
+}
+
+/// Returns whether a name ends like that of a piece.
+pub(super) fn is_piece(name: &str) -> bool {
+    name.ends_with(".piece") || name.ends_with(".piece.age")
 }
 
 /// Returns the name that records which build and recipients have made a backup.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{BoxFuture, join, join_all};
 use raft_core::{Node, NodeBuilder};
 use raft_core_metrics::Page;
 use telegraph_proto::admin::{Check, ScheduledBackupReply};
@@ -11,10 +11,12 @@ use tokio::time::sleep;
 use tonic::Status;
 
 use crate::backup::archive::{Archive, Report, TICK, has_cluster};
+use crate::backup::continuity::{advice, note_start};
 use crate::backup::encryption::Recipients;
 use crate::backup::findings::Shared;
 use crate::backup::location::{backups_below, veto};
-use crate::backup::log_archive::{KEEP_LOG_BYTES, LogArchive};
+use crate::backup::log_archive::{KEEP_LOG_BYTES, LogArchive, reach_backup};
+use crate::backup::retention;
 use crate::backup::schedule::{self, BackupSchedule, Notice};
 use crate::backup::store::{Store, bucket_of};
 use crate::http::client_threads::ClientThreads;
@@ -155,17 +157,15 @@ impl BackupPlan {
         };
 
         for archive in self.locations() {
+            note_start(&archive.shared, &node);
             let work = make_backups(Arc::clone(archive), node.clone(), name.into(), report.clone());
             spawn(archive.tasks().backups, Box::pin(work));
 
             let Some(every) = archive.log_every else { continue };
             let task = archive.tasks().log;
-            let archive = Arc::clone(archive);
-            let node = node.clone();
+            let log = LogArchive::new(Arc::clone(archive), node.clone(), every);
             let report = report.clone();
-            let work = async move {
-                LogArchive { archive: &archive, node: &node, every }.run(&report).await
-            };
+            let work = async move { log.run(&report).await };
             spawn(task, Box::pin(work));
         }
 
@@ -194,9 +194,20 @@ impl BackupPlan {
             if lags && !errors.is_failing(tasks.log) {
                 fail(tasks.log, "the archived log is behind: the store is slow, or lacks a backup");
             }
+
+            let undecided = archive.findings().undecided.clone();
+            if let Some(closed) = undecided {
+                fail(tasks.history, &advice(&archive.schedule.directory.join(closed)));
+            } else {
+                errors.clear(tasks.history);
+            }
         }
 
-        let Some(mixed) = self.locations().find(|it| it.findings().has_lost_encryption) else {
+        let is_mixed = |archive: &&Arc<Archive>| {
+            let findings = archive.findings();
+            findings.has_lost_encryption || findings.has_plain_pieces
+        };
+        let Some(mixed) = self.locations().find(is_mixed) else {
             errors.clear(ENCRYPTION);
             return;
         };
@@ -239,8 +250,8 @@ impl BackupPlan {
             match outcome {
                 Ok(file) => {
                     files.push(file.display().to_string());
-                    if let Some(every) = archive.log_every {
-                        LogArchive { archive, node, every }.reach_backup().await;
+                    if archive.log_every.is_some() {
+                        reach_backup(archive, node).await;
                     }
                 }
                 Err(why) => failures.push(format!("no backup was made in {location}: {why}")),
@@ -274,11 +285,7 @@ impl BackupPlan {
             let tasks = archive.tasks();
             add(tasks.backups, archive.describe_newest());
             if let Some(every) = archive.log_every {
-                let state = if archive.is_in_charge(node) {
-                    format!("it lacks the last {} s", unarchived(archive, node).as_secs())
-                } else {
-                    "the leader does that".into()
-                };
+                let state = describe_loss(archive, node);
                 add(tasks.log, format!("the log is archived every {every:?}; {state}"));
             }
             if archive.findings().may_not_delete {
@@ -325,10 +332,25 @@ async fn make_backups(
 ) {
     // Pieces need the folder of a history, so a directory with them is kept by names too.
     if archive.is_bucket() || !archive.recipients.is_empty() || archive.log_every.is_some() {
-        archive.run(&node, &report).await;
+        let backups = Box::pin(archive.run(&node, &report));
+        join(backups, Box::pin(retention::run(&archive, &node, &report))).await;
     } else {
         schedule::run(&archive.shared, archive.schedule.clone(), node, &name, report).await;
     }
+}
+
+/// Says how much a restore from a location would lack now, and never less than that.
+fn describe_loss(archive: &Archive, node: &Node) -> String {
+    if !archive.is_in_charge(node) {
+        return "the leader does that".into();
+    }
+
+    // A node that is cut off or far behind does not know what the cluster has acknowledged.
+    let is_known = archive.findings().archived.is_some_and(|it| it.is_known);
+    if !is_known || !node.readiness().is_ready() {
+        return "how much it lacks is not known yet".into();
+    }
+    format!("it lacks the last {} s", unarchived(archive, node).as_millis().div_ceil(1000))
 }
 
 /// Returns the span of the writes that a restore from a location would lack now. It is zero at a

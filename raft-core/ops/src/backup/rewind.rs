@@ -13,9 +13,11 @@ use tokio::task::spawn_blocking;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::backup::encryption::Identity;
+use crate::backup::inventory::{BackupName, NO_ID};
 use crate::backup::moment::flag;
-use crate::backup::shelf::Route;
+use crate::backup::shelf::{Route, doubt};
 use crate::backup::source::{Input, PlainFile, is_damage};
+use crate::cli::output::warning;
 use crate::clock::stamp;
 
 /// Number of pieces that are requested ahead. Most are small, so round trips take the time.
@@ -35,12 +37,14 @@ pub struct Rewound {
 
 impl Rewound {
     /// Without a moment, this is only the named file. Copies lie on the file system of `near`.
+    /// It warns if the operator has named a history, and may have meant another.
     pub async fn of(
         source: &Path,
         moment: Option<Moment>,
         identity: Option<Identity>,
         near: &Path,
     ) -> Result<Rewound> {
+        Box::pin(doubt(source, identity.clone())).await.iter().for_each(|it| warning(it));
         if let Some(moment) = moment {
             return Box::pin(Rewind { moment, identity, near }.run(source)).await;
         }
@@ -53,6 +57,11 @@ impl Rewound {
         );
         let plain = PlainFile::of(source, identity, near).await?;
         Ok(Rewound { plain, base: source.into(), reached: None, archived_unix_ms: None })
+    }
+
+    /// Returns the time in the name of the base, if a schedule has made it.
+    pub(crate) fn made_unix_ms(&self) -> Option<u64> {
+        Some(BackupName::of_file(NO_ID, self.base.file_name()?.to_str()?)?.time_unix_ms)
     }
 
     /// Says exactly where the state ends, if a moment was given.
@@ -86,7 +95,7 @@ impl Rewind<'_> {
         let too_late =
             || format!("{shown} begins too late for {}; use an earlier backup", flag(self.moment));
 
-        let Some(mut route) = Route::find(source, self.moment).await? else {
+        let Some(mut route) = Route::find(source, self.moment, self.identity.clone()).await? else {
             let input = Input::open(source).await?;
             ensure!(
                 self.moment != Moment::Latest,
@@ -97,14 +106,18 @@ impl Rewind<'_> {
             return self.finish(join, source.into(), Position::default()).await;
         };
 
-        let end = route.history.end();
         for base in route.bases.clone() {
-            let base = route.history.path(base);
-            if let Some(join) = self.begin(route.shelf.open(base.clone()).await?).await? {
-                let join = self.add_pieces(join, &mut route).await?;
-                let archived_unix_ms = route.history.archived_unix_ms();
-                return Ok(Rewound { archived_unix_ms, ..self.finish(join, base, end).await? });
-            }
+            let name = route.history.name_of(&base);
+            let Some(join) = self.begin(route.shelf.open(name.clone()).await?).await? else {
+                continue;
+            };
+
+            route.list_from(&base, self.moment).await?;
+            let end = route.history.end();
+            let join = self.add_pieces(join, &mut route).await?;
+            let file = route.shelf.path(&name);
+            let rewound = self.finish(join, file.canonicalize().unwrap_or(file), end).await?;
+            return Ok(Rewound { archived_unix_ms: route.history.archived_unix_ms(), ..rewound });
         }
         bail!(too_late())
     }
@@ -128,7 +141,7 @@ impl Rewind<'_> {
             if pieces.is_empty() {
                 break;
             }
-            let files = Vec::from_iter(pieces.iter().map(|it| history.path(it)));
+            let files = Vec::from_iter(pieces.iter().map(|it| history.name_of(it)));
             let open = |file| AbortOnDropHandle::new(tokio::spawn(shelf.open(file)));
             let mut inputs =
                 stream::iter(files).map(open).buffered(AHEAD).zip(stream::iter(pieces));

@@ -34,7 +34,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 /// Maximum time to wait until this node knows everything that was acknowledged. That takes
 /// two round trips, of at most 2 s each.
-const READ_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Pause before a failed backup is tried again.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(60);

@@ -1,25 +1,33 @@
 //! All that lies below a directory or prefix, and the backup there from which a moment is reached.
 
-use std::collections::BTreeMap;
+use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::UNIX_EPOCH;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use raft_core::offline::contents::BackupOrigin;
+use raft_core::Position;
 use raft_core::offline::join::{Moment, Point};
 
+use crate::backup::choice::{Span, choose, histories, objection_to};
+use crate::backup::encryption::Identity;
 use crate::backup::history::{Chain, History};
-use crate::backup::inventory::BackupName;
-use crate::backup::location::{files_below, is_backup};
-use crate::backup::source::Input;
+use crate::backup::inventory::{BackupName, Inventory, NO_ID, is_mark};
+use crate::backup::listing::{Depth, Outline, list_end, list_pieces, outline};
+use crate::backup::location::is_backup;
+use crate::backup::loose::{self, Loose, lineage_of, origin_of};
+use crate::backup::piece::{PieceName, is_piece};
+use crate::backup::refusal::Refusal;
+use crate::backup::source::{Input, is_damage};
 use crate::backup::store::{Store, is_url};
+use crate::cli::output::warning;
 
 pub(crate) struct Shelf {
     location: PathBuf,
     store: Arc<Store>,
-    /// The size of each file, by its whole path or URL.
-    pub(crate) files: BTreeMap<PathBuf, u64>,
+    identity: Option<Identity>,
+    pub(crate) inventory: Inventory,
+    /// Each has a backup or a piece, and its end is listed.
+    pub(crate) histories: Vec<History>,
 }
 
 /// The way to a moment.
@@ -40,101 +48,237 @@ pub(crate) fn is_location(source: &Path) -> bool {
 pub(crate) async fn or_newest(
     source: &Path,
     moment: Option<Moment>,
+    identity: Option<Identity>,
 ) -> Result<(PathBuf, Option<Moment>)> {
     if moment.is_some() || !is_location(source) {
         return Ok((source.into(), moment));
     }
-    match Shelf::list(source).await?.newer_loose_backup() {
-        Some(file) => Ok((file.clone(), None)),
-        None => Ok((source.into(), Some(Moment::Latest))),
+
+    let shelf = Shelf::list(source, identity).await?;
+    let loose = shelf.read_loose().await;
+    let Some(newest) = shelf.newer_than_histories(&loose) else {
+        // Nothing can be dated, and the restore of this file says why.
+        if let (Some(first), []) = (loose.first(), &shelf.histories[..]) {
+            ensure!(loose.len() == 1, "{}; name a file", undated(first));
+            return Ok((first.file.clone(), None));
+        }
+        return Ok((source.into(), Some(Moment::Latest)));
+    };
+
+    shelf.check_unplaced(&loose, Moment::Latest)?;
+    if let Ok(origin) = &newest.origin {
+        // A file does not show which folder is of its cluster, but which are of other ones.
+        let mut copies = shelf.copies();
+        let lineage = lineage_of(origin);
+        copies.retain(|it| it.lineage.as_ref().is_some_and(|it| it.id != lineage.id));
+        copies.extend(loose::spans(&loose));
+        choose(&copies, Moment::Latest).map_err(|doubt| Refusal::new(source, doubt))?;
     }
+    Ok((newest.file.clone(), None))
+}
+
+/// Returns the reason to think that a backup, or the folder of a history, is the wrong one, in view
+/// of the histories beside it.
+pub(crate) async fn doubt(named: &Path, identity: Option<Identity>) -> Option<String> {
+    let named = named.canonicalize().unwrap_or_else(|_| named.into());
+    let is_file = BackupName::parse(named.to_str()?).is_some();
+    let folder = if is_file { named.parent()? } else { &named };
+    if !is_mark(folder.file_name()?.to_str()?) {
+        return None;
+    }
+
+    let shelf = Shelf::of(folder.parent()?, identity, Depth::Histories).await.ok()?;
+    let copies = Some(shelf.copies()).filter(|it| !it.is_empty())?;
+    let (words, other) = objection_to(&copies, folder)?;
+    let other = other.paths[0].display();
+    Some(format!("{} is of ANOTHER HISTORY than {other}, which {words}.", named.display()))
+}
+
+fn undated(loose: &Loose) -> String {
+    let why = loose.origin.as_ref().err().map(|it| format!("{it:#}")).unwrap_or_default();
+    format!("the age of {} is unknown, because it was not read ({why})", loose.file.display())
 }
 
 impl Shelf {
-    /// May block.
-    pub(crate) async fn list(location: &Path) -> Result<Shelf> {
-        let store = Store::open(location)?;
-        let files = if is_url(location) {
-            let all = store.list().await.with_context(|| location.display().to_string())?;
-            all.into_iter().map(|(name, bytes)| (location.join(name), bytes)).collect()
-        } else {
-            let size = |file: &Path| file.metadata().map_or(0, |it| it.len());
-            files_below(location)?.iter().map(|it| (it.clone(), size(it))).collect()
-        };
-        Ok(Shelf { location: location.into(), store: store.into(), files })
+    /// With `identity`, the heads of encrypted backups are read where the names say too little.
+    pub(crate) async fn list(location: &Path, identity: Option<Identity>) -> Result<Shelf> {
+        Shelf::of(location, identity, Depth::All).await
     }
 
-    pub(crate) fn histories(&self) -> Vec<History> {
-        History::group(self.files.keys().filter_map(|it| it.to_str()))
+    async fn of(location: &Path, identity: Option<Identity>, depth: Depth) -> Result<Shelf> {
+        let store = Arc::new(Store::open(location)?);
+        let whole = location.canonicalize().unwrap_or_else(|_| location.into());
+        let name = whole.file_name().unwrap_or_default().to_string_lossy();
+        let shown = || location.display().to_string();
+        let Outline { inventory, histories: mut all } =
+            outline(&store, &name, depth).await.with_context(shown)?;
+        for history in &mut all {
+            list_end(&store, history).await.with_context(shown)?;
+        }
+        all.retain(|it| !it.backups.is_empty() || !it.pieces.is_empty());
+
+        let mut shelf =
+            Shelf { location: location.into(), store, identity, inventory, histories: all };
+        if histories(&shelf.copies()).len() > 1 {
+            shelf.read_lineages().await;
+        }
+        Ok(shelf)
     }
 
-    pub(super) fn open(&self, file: PathBuf) -> impl Future<Output = Result<Input>> + use<> {
+    /// Only the content of a folder from before 0.1.3 shows whether a restore has begun it.
+    async fn read_lineages(&mut self) {
+        let mut all = mem::take(&mut self.histories);
+        for history in all.iter_mut().filter(|it| it.lineage.is_none()) {
+            let Some(newest) = history.backups.last() else { continue };
+            let input = self.open(history.name_of(newest)).await;
+            let origin = origin_of(input, self.identity.clone()).await;
+            history.lineage = origin.ok().as_ref().map(lineage_of);
+        }
+        self.histories = all;
+    }
+
+    /// Lists the pieces of all chains.
+    pub(crate) async fn list_chains(&mut self) -> Result<()> {
+        for history in &mut self.histories {
+            let oldest = history.backups.first().cloned();
+            list_pieces(&self.store, history, oldest.as_ref(), Moment::Latest).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn copies(&self) -> Vec<Span> {
+        self.histories.iter().filter_map(|it| it.span(&self.location)).collect()
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.location.join(name)
+    }
+
+    pub(super) fn open(&self, name: String) -> impl Future<Output = Result<Input>> + use<> {
         let store = Arc::clone(&self.store);
-        let name = file.strip_prefix(&self.location).unwrap_or(&file).display().to_string();
+        let file = self.path(&name);
         async move { Input::within(&store, &name, &file).await }
     }
 
-    /// Returns the newest backup outside the folders of histories, if it is newer than all in them.
-    /// A plain schedule without the log makes such files. Blocks.
-    pub(crate) fn newer_loose_backup(&self) -> Option<&PathBuf> {
-        let loose = self
-            .files
-            .keys()
-            .filter(|it| is_backup(it) && BackupName::parse(&it.to_string_lossy()).is_none());
-        let (time_unix_ms, newest) = loose.filter_map(|it| Some((made_unix_ms(it)?, it))).max()?;
-        let histories = self.histories();
-        histories.iter().all(|it| it.end_unix_ms() / 1000 < time_unix_ms / 1000).then_some(newest)
+    async fn read_loose(&self) -> Vec<Loose> {
+        let in_history = |name: &str| {
+            let mut files = self.histories.iter().filter_map(|it| name.strip_prefix(&it.folder));
+            files.any(|file| BackupName::of_file(NO_ID, file).is_some())
+        };
+
+        let mut all = Vec::new();
+        for name in self.inventory.0.keys() {
+            if is_backup(name.as_ref()) && !in_history(name) {
+                let origin = origin_of(self.open(name.clone()).await, self.identity.clone()).await;
+                all.push(Loose { file: self.path(name), origin });
+            }
+        }
+        all
     }
 
-    fn history_for(&self, moment: Moment) -> Result<History> {
+    /// Returns the newest of some backups, if it is newer than all in the folders of histories.
+    fn newer_than_histories<'a>(&self, loose: &'a [Loose]) -> Option<&'a Loose> {
+        let newest = loose.iter().max_by_key(|it| it.made_unix_ms())?;
+        let time_unix_ms = newest.made_unix_ms()?;
+        let mut ends = self.histories.iter().map(History::end_unix_ms);
+        ends.all(|end| end / 1000 < time_unix_ms / 1000).then_some(newest)
+    }
+
+    /// Returns the files that end like pieces, and belong to no history.
+    pub(crate) fn strays(&self) -> Vec<&String> {
+        let outside = self.inventory.0.keys().filter(|name| is_piece(name));
+        outside.chain(self.histories.iter().flat_map(|it| &it.strays)).collect()
+    }
+
+    /// Names the files that a restore cannot use. Fails if they seem to hold the latest state.
+    fn check_unplaced(&self, loose: &[Loose], moment: Moment) -> Result<()> {
+        for file in loose.iter().filter(|it| it.made_unix_ms().is_none()) {
+            let is_damaged = file.origin.as_ref().is_err_and(is_damage);
+            ensure!(!is_damaged || !self.histories.is_empty(), "{}; name a file", undated(file));
+            warning(&format!("{}. It is left out.", undated(file)));
+        }
+
+        let end_of = |name: &str| {
+            let file = name.rsplit('/').next().unwrap_or_default();
+            PieceName::of_file(NO_ID, file).map_or(Position::default(), |it| it.last)
+        };
+        let strays = self.strays();
+        let Some(last) = strays.iter().max_by_key(|name| end_of(name)) else { return Ok(()) };
+        let found = format!(
+            "{} is a piece of the log that belongs to no history ({} in all)",
+            self.path(last).display(),
+            strays.len()
+        );
+
+        let copies = self.copies().into_iter().chain(loose::spans(loose));
+        let end = copies.map(|it| it.last).max().unwrap_or_default();
+        ensure!(
+            moment != Moment::Latest || end_of(last) <= end,
+            "{found}, and it goes on to {}. Put such pieces into a folder `log` beside their \
+             backup. To do without them, name a backup or a moment",
+            end_of(last)
+        );
+        warning(&format!("{found}. Such pieces are left out."));
+        Ok(())
+    }
+
+    /// Returns the copies of the history that has a moment, and keeps the other histories.
+    async fn take_history(&mut self, moment: Moment) -> Result<Vec<History>> {
         let location = self.location.display();
-        if moment == Moment::Latest
-            && let Some(loose) = self.newer_loose_backup()
-        {
+        let loose = if moment == Moment::Latest { self.read_loose().await } else { Vec::new() };
+        self.check_unplaced(&loose, moment)?;
+        if let Some(newest) = self.newer_than_histories(&loose) {
             bail!(
                 "the newest backup in {location} has no archived log. Name {} without --latest, or \
                  name the folder of a history",
-                loose.display()
+                newest.file.display()
             );
         }
 
-        let mut all = self.histories();
-        let has_moment = |history: &History| history.chains().iter().any(|it| covers(it, moment));
-        if all.iter().any(has_moment) {
-            all.retain(has_moment);
-            let folders =
-                Vec::from_iter(all.iter().map(|it| it.path(&it.id).display().to_string()));
-            ensure!(
-                all.iter().all(|it| it.id == all[0].id),
-                "several histories have this moment; name one of {}",
-                folders.join(", ")
-            );
+        let copies = self.copies();
+        ensure!(
+            !copies.is_empty(),
+            "no backup of a history was found in {location}; check the path, or name a file"
+        );
+        let chosen = choose(&copies, moment).map_err(|it| Refusal::new(&self.location, it))?;
+        for other in histories(&copies).iter().filter(|_| moment == Moment::Latest) {
+            if other.last_unix_ms > chosen.last_unix_ms {
+                let folder = other.paths[0].display();
+                warning(&format!("{folder} is newer, but is marked as abandoned."));
+            }
         }
 
+        let is_chosen = |it: &mut History| chosen.paths.contains(&it.path(&self.location));
+        Ok(self.histories.extract_if(.., is_chosen).collect())
+    }
+
+    /// Returns the copy of a history that serves best for a moment.
+    async fn best_copy(&self, mut copies: Vec<History>, moment: Moment) -> Result<History> {
+        for copy in &mut copies {
+            let base = bases(copy, moment).into_iter().next();
+            list_pieces(&self.store, copy, base.as_ref(), moment).await?;
+        }
+
+        let end = copies.iter().map(History::end).max().unwrap_or_default();
+        let reach = |copy: &History| copy.chains().last().map(|it| it.last);
+        let rank = |copy: &History| {
+            let has_moment = copy.chains().iter().any(|it| covers(it, moment));
+            (has_moment, copy.backups.iter().any(|it| precedes(it, moment)), reach(copy))
+        };
+        let best = copies.into_iter().max_by_key(rank).context("the history has no copy")?;
         // The latest state is never that of an older history, even if the newest has no backup.
-        let has_begun = |history: &History| {
-            moment == Moment::Latest || history.backups.iter().any(|it| precedes(it, moment))
-        };
-        let newest = all.iter().max_by_key(|it| (has_begun(it), it.end_unix_ms(), it.end()));
-        let id = newest.map(|it| it.id.clone());
-        // Each node's directory may have a copy of that history.
-        all.retain(|it| Some(&it.id) == id.as_ref());
-        let end = all.iter().map(History::end).max().unwrap_or_default();
-        let reach = |history: &History| history.chains().last().map(|it| it.last);
-        let Some(best) = all.into_iter().max_by_key(|it| (has_begun(it), reach(it))) else {
-            bail!("no backup of a history was found in {location}; check the path, or name a file");
-        };
         ensure!(
             !best.backups.is_empty(),
             "{} has pieces of the log, but no backup. To use an older history, name its folder",
-            best.path(&best.id).display()
+            best.path(&self.location).display()
         );
 
         let last = reach(&best).unwrap_or_default();
         ensure!(
             moment != Moment::Latest || best.end() == end,
-            "a copy in {location} goes on to {end}, but a piece or its backup is missing. The last \
-             position that can be restored is {last} (--until {last})"
+            "a copy in {} goes on to {end}, but a piece or its backup is missing. The last \
+             position that can be restored is {last} (--until {last})",
+            self.location.display()
         );
         Ok(best)
     }
@@ -142,24 +286,44 @@ impl Shelf {
 
 impl Route {
     /// Returns `None` if `source` is a backup outside the folder of a history.
-    pub(super) async fn find(source: &Path, moment: Moment) -> Result<Option<Route>> {
-        let source = source.canonicalize().unwrap_or_else(|_| source.into());
-        if is_location(&source) {
-            let shelf = Shelf::list(&source).await?;
-            let history = shelf.history_for(moment)?;
-            // The oldest is tried in any case, since its state can be older than its name.
-            let count =
-                history.backups.iter().rposition(|it| precedes(it, moment)).unwrap_or(0) + 1;
-            let bases = history.backups[..count].iter().rev().cloned().collect();
+    pub(super) async fn find(
+        source: &Path,
+        moment: Moment,
+        identity: Option<Identity>,
+    ) -> Result<Option<Route>> {
+        if is_location(source) {
+            let mut shelf = Shelf::list(source, identity).await?;
+            let copies = shelf.take_history(moment).await?;
+            let history = shelf.best_copy(copies, moment).await?;
+            let bases = bases(&history, moment);
             return Ok(Some(Route { shelf, history, bases }));
         }
 
-        let Some(base) = source.to_str().and_then(BackupName::parse) else { return Ok(None) };
-        let shelf = Shelf::list(source.parent().unwrap_or(&source)).await?;
-        let history = shelf.histories().into_iter().find(|it| it.path(&base) == source);
-        let history = history.with_context(|| format!("{} does not exist", source.display()))?;
-        Ok(Some(Route { shelf, history, bases: vec![base] }))
+        let source = source.canonicalize().unwrap_or_else(|_| source.into());
+        let file = source.file_name().unwrap_or_default().to_string_lossy();
+        let (Some(folder), Some(_)) = (source.parent(), BackupName::of_file(NO_ID, &file)) else {
+            return Ok(None);
+        };
+        let mut shelf = Shelf::of(folder, identity, Depth::Histories).await?;
+        ensure!(shelf.inventory.0.contains_key(&*file), "{} does not exist", source.display());
+
+        let own = shelf.histories.extract_if(.., |it| it.folder.is_empty()).next();
+        let Some(history) = own else { return Ok(None) };
+        let bases = Vec::from_iter(BackupName::of_file(&history.id, &file));
+        Ok(Some(Route { shelf, history, bases }))
     }
+
+    /// Lists the pieces that lead from a backup to a moment.
+    pub(super) async fn list_from(&mut self, base: &BackupName, moment: Moment) -> Result<()> {
+        list_pieces(&self.shelf.store, &mut self.history, Some(base), moment).await
+    }
+}
+
+/// Returns the backups to try, the newest first. The oldest is among them in any case, since its
+/// state can be older than its name.
+fn bases(history: &History, moment: Moment) -> Vec<BackupName> {
+    let count = history.backups.iter().rposition(|it| precedes(it, moment)).unwrap_or(0) + 1;
+    history.backups.iter().take(count).rev().cloned().collect()
 }
 
 fn precedes(backup: &BackupName, moment: Moment) -> bool {
@@ -179,15 +343,6 @@ fn covers(chain: &Chain, moment: Moment) -> bool {
     }
 }
 
-/// A file that cannot be read counts by its last change, so that it is not passed over.
-fn made_unix_ms(file: &Path) -> Option<u64> {
-    if let Ok(origin) = BackupOrigin::of(file) {
-        return Some(origin.time_unix_ms());
-    }
-    let changed = file.metadata().ok()?.modified().ok()?;
-    Some(changed.duration_since(UNIX_EPOCH).ok()?.as_millis() as u64)
-}
-
 #[cfg(test)]
 mod tests {
     use std::fs;
@@ -203,7 +358,10 @@ mod tests {
             fs::write(folder.join("20270101T000000Z-T1-I5.backup"), "b").unwrap();
             fs::write(folder.join(format!("log/20270101T000000Z_{name}.piece")), "p").unwrap();
         };
-        let latest = async || Shelf::list(directory.path()).await?.history_for(Moment::Latest);
+        let latest = async || {
+            let route = Route::find(directory.path(), Moment::Latest, None).await;
+            route.map(|it| it.unwrap().history)
+        };
 
         add("broken", "T1-I20_T1-I30");
         add("whole", "T1-I5_T1-I15");
@@ -211,6 +369,6 @@ mod tests {
         assert!(refusal.ends_with("(--until T1-I15)"), "{refusal}");
 
         add("whole", "T1-I15_T1-I30");
-        assert!(latest().await.unwrap().parent.ends_with("whole/"));
+        assert!(latest().await.unwrap().folder.starts_with("whole/"));
     }
 }

@@ -14,7 +14,6 @@ use tempfile::{NamedTempFile, TempPath};
 use tokio::task::spawn_blocking;
 
 use crate::backup::encryption::{Identity, MAGIC, Recipients};
-use crate::backup::inventory::{BackupName, Inventory};
 use crate::backup::output::{Output, copy_verified};
 use crate::backup::store::{Store, is_url};
 
@@ -203,18 +202,4 @@ pub(crate) fn is_encrypted_file(file: &Path) -> bool {
     let is_read =
         file.is_file() && File::open(file).and_then(|mut it| it.read_exact(&mut front)).is_ok();
     is_read && (front == MAGIC || front.starts_with(ARMOR))
-}
-
-/// Returns the reason to think that a backup is of the wrong history, in view of the names near it.
-pub(crate) async fn doubt(source: &Path, is_restored: bool) -> Option<String> {
-    let source = source.canonicalize().unwrap_or_else(|_| source.into());
-    let chosen = BackupName::parse(source.to_str()?)?;
-    let location = source.parent()?.parent()?;
-    let longer = Inventory(Store::open(location).ok()?.list().await.ok()?)
-        .longer_history(&chosen, is_restored)?;
-    Some(format!(
-        "{} is of ANOTHER HISTORY than {}, which has had more writes.",
-        source.display(),
-        location.join(longer.to_string()).display()
-    ))
 }

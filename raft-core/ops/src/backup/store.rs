@@ -1,7 +1,6 @@
 //! A place that holds backups under names: a directory, or a prefix in a bucket.
 
-use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{DirEntry, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
@@ -12,8 +11,14 @@ use tokio::task::spawn_blocking;
 #[cfg(feature = "s3")]
 use crate::backup::bucket::Bucket;
 use crate::backup::inventory::is_mark;
-use crate::backup::location::files_below;
+use crate::backup::location::{files_below, is_attachment};
 use crate::backup::{encryption, output};
+
+/// Number of names that S3 deletes in one request.
+const DELETIONS: usize = 1000;
+
+/// Names with the sizes of their files.
+pub(super) type Files = Vec<(String, u64)>;
 
 pub(crate) enum Store {
     Local(PathBuf),
@@ -54,6 +59,53 @@ pub(super) fn files_of_histories(directory: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
+/// Returns the entries of a directory, which may be missing, with their names. Blocks.
+fn entries_of(directory: &Path) -> Result<Vec<(String, DirEntry)>> {
+    let entries = match directory.read_dir() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.with_context(|| directory.display().to_string())?,
+    };
+    let mut named = Vec::new();
+    for entry in entries {
+        let entry = entry?;
+        named.push((entry.file_name().to_string_lossy().into_owned(), entry));
+    }
+    Ok(named)
+}
+
+/// Returns `None` if the file was deleted meanwhile. Blocks.
+fn with_size((name, entry): (String, DirEntry)) -> Option<(String, u64)> {
+    match entry.path().metadata() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+        metadata => Some((name, metadata.map_or(0, |it| it.len()))),
+    }
+}
+
+/// Blocks.
+fn children_of(directory: &Path) -> Result<(Files, Vec<String>)> {
+    let mut files = Vec::new();
+    let mut folders = Vec::new();
+    for (name, entry) in entries_of(directory)? {
+        if entry.file_type().is_ok_and(|it| it.is_dir()) {
+            folders.push(name);
+        } else {
+            files.extend(with_size((name, entry)));
+        }
+    }
+    Ok((files, folders))
+}
+
+/// Blocks.
+fn remove_all(files: Vec<PathBuf>) -> Result<()> {
+    for file in files {
+        match std::fs::remove_file(file) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
 impl Store {
     /// Blocks while it reads credentials.
     pub(crate) fn open(location: &Path) -> Result<Store> {
@@ -83,19 +135,46 @@ impl Store {
         }
     }
 
-    /// Returns the size of all that may belong to a history, by relative name. May block.
-    pub(crate) async fn list(&self) -> Result<BTreeMap<String, u64>> {
-        match self {
+    /// Returns the files directly in a folder, and its subfolders.
+    pub(super) async fn children(&self, folder: &str) -> Result<(Files, Vec<String>)> {
+        let (mut files, mut folders) = match self {
             Store::Local(directory) => {
-                let sized = files_of_histories(directory)?.into_iter().filter_map(|file| {
-                    let name = file.strip_prefix(directory).ok()?.to_str()?;
-                    Some((name.to_owned(), file.metadata().ok()?.len()))
-                });
-                Ok(sized.collect())
+                let directory = directory.join(folder);
+                spawn_blocking(move || children_of(&directory)).await??
             }
             #[cfg(feature = "s3")]
-            Store::Bucket(bucket) => bucket.list().await,
-        }
+            Store::Bucket(bucket) => bucket.children(folder).await?,
+        };
+        files.retain(|(name, _)| !is_attachment(name));
+        folders.retain(|name| name != "lost+found");
+        Ok((files, folders))
+    }
+
+    /// Returns the files of a folder whose names follow `after`, in order, until one is not wanted.
+    pub(super) async fn files_after(
+        &self,
+        folder: &str,
+        after: &str,
+        mut is_wanted: impl FnMut(&str) -> bool + Send + 'static,
+    ) -> Result<Files> {
+        let mut files = match self {
+            Store::Local(directory) => {
+                let directory = directory.join(folder);
+                let after = after.to_owned();
+                let reading = spawn_blocking(move || {
+                    let mut entries = entries_of(&directory)?;
+                    entries.retain(|(name, _)| *name > after);
+                    entries.sort_by(|one, other| one.0.cmp(&other.0));
+                    let wanted = entries.into_iter().take_while(|(name, _)| is_wanted(name));
+                    anyhow::Ok(Files::from_iter(wanted.filter_map(with_size)))
+                });
+                reading.await??
+            }
+            #[cfg(feature = "s3")]
+            Store::Bucket(bucket) => bucket.files_after(folder, after, is_wanted).await?,
+        };
+        files.retain(|(name, _)| !is_attachment(name));
+        Ok(files)
     }
 
     /// Stores what `write` writes on a blocking thread. The name appears only once all is durable.
@@ -116,16 +195,21 @@ impl Store {
         }
     }
 
-    pub(crate) async fn delete(&self, name: &str) -> Result<()> {
-        let deleted: Result<()> = match self {
-            Store::Local(directory) => match std::fs::remove_file(directory.join(name)) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
-                _ => Ok(()),
-            },
-            #[cfg(feature = "s3")]
-            Store::Bucket(bucket) => bucket.delete(name).await,
-        };
-        deleted.with_context(|| format!("failed to delete {name}"))
+    /// Deletes files in their order, and stops at the first batch that fails.
+    pub(super) async fn delete(&self, names: &[String]) -> Result<()> {
+        for batch in names.chunks(DELETIONS) {
+            let deleted = match self {
+                Store::Local(directory) => {
+                    let files = Vec::from_iter(batch.iter().map(|name| directory.join(name)));
+                    spawn_blocking(move || remove_all(files)).await?
+                }
+                #[cfg(feature = "s3")]
+                Store::Bucket(bucket) => bucket.delete(batch).await,
+            };
+            let others = if batch.len() > 1 { " or a later file" } else { "" };
+            deleted.with_context(|| format!("failed to delete {}{others}", batch[0]))?;
+        }
+        Ok(())
     }
 
     /// Opens a file, to be read on a blocking thread. An empty name stands for the location itself.

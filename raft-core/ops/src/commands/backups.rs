@@ -1,19 +1,21 @@
 //! `backups`: the list from which an operator chooses what to restore.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::UNIX_EPOCH;
 
 use anyhow::{Result, ensure};
+use raft_core::offline::join::Moment;
 use serde_json::{Value, json};
 use telegraph_proto::diagnosis::with_causes;
 
 use crate::backup::catalogue::{Backup, Content, installations};
+use crate::backup::choice::{choose, histories};
 use crate::backup::encryption::Identity;
-use crate::backup::history::History;
 use crate::backup::inventory::BackupName;
-use crate::backup::location::is_backup;
+use crate::backup::location::{backups_below, is_backup};
+use crate::backup::refusal::Refusal;
 use crate::backup::shelf::{Shelf, is_location};
 use crate::backup::source::{NoRoom, PlainFile, is_damage, is_encrypted_file, room_for_copy};
 use crate::backup::store::is_url;
@@ -35,7 +37,7 @@ pub(super) async fn list(
     identity: Option<Identity>,
     as_json: bool,
 ) -> Result<ExitCode> {
-    let (files, histories) = find(path).await?;
+    let (files, shelf) = Box::pin(find(path, identity.clone())).await?;
     ensure!(
         !files.is_empty(),
         "no backup was found: {} has no file named *.backup; check the path",
@@ -72,8 +74,10 @@ pub(super) async fn list(
     // The warnings come first, because scripts take the newest file from the last line.
     if !as_json {
         warn(&intact, count);
-        warn_of_histories(&rows, &intact);
-        print_chains(&histories);
+        if let Some(shelf) = &shelf {
+            warn_of_histories(path, shelf, is_url(path) || !rows.is_empty());
+            print_chains(path, shelf);
+        }
     }
     for (backup, number) in intact.iter().zip(numbers) {
         let mut row = verified(backup, number, count);
@@ -85,35 +89,49 @@ pub(super) async fn list(
         }
         rows.push(row);
     }
-    add_reach(&mut rows, &histories);
+    shelf.iter().for_each(|it| add_reach(&mut rows, it));
     rows.sort_by_key(|it| it.time_unix_ms);
     rows.iter().for_each(|row| result(as_json, &row.json, &row.text));
     Ok(if rows.len() == files.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Returns the backups at a path or URL with their sizes, and the histories with an archived log.
-async fn find(path: &Path) -> Result<(BTreeMap<PathBuf, u64>, Vec<History>)> {
+/// Returns the backups at a path or URL with their sizes, and all that a location holds.
+async fn find(
+    path: &Path,
+    identity: Option<Identity>,
+) -> Result<(BTreeMap<PathBuf, u64>, Option<Shelf>)> {
+    let with_size = |file: PathBuf| {
+        let bytes = file.metadata().map_or(0, |it| it.len());
+        (file, bytes)
+    };
     if !is_location(path) {
-        let bytes = path.metadata().map_or(0, |it| it.len());
-        return Ok(([(path.into(), bytes)].into(), Vec::new()));
+        return Ok(([with_size(path.into())].into(), None));
     }
-    let mut shelf = Shelf::list(path).await?;
-    let mut histories = shelf.histories();
-    histories.retain(|it| !it.pieces.is_empty());
-    histories.sort_by_key(History::end_unix_ms);
-    shelf.files.retain(|file, _| is_backup(file));
-    Ok((shelf.files, histories))
+
+    let mut shelf = Shelf::list(path, identity).await?;
+    shelf.list_chains().await?;
+    shelf.histories.sort_by_key(|it| it.end_unix_ms());
+    let mut files = BTreeMap::new();
+    if is_url(path) {
+        files.extend(shelf.inventory.0.iter().map(|(name, bytes)| (shelf.path(name), *bytes)));
+        files.retain(|file, _| is_backup(file));
+    } else {
+        files.extend(backups_below(path)?.into_iter().map(with_size));
+    }
+    Ok((files, Some(shelf)))
 }
 
-fn print_chains(histories: &[History]) {
-    for history in histories {
-        let folder = history.path(&history.id);
+fn print_chains(location: &Path, shelf: &Shelf) {
+    let mut has_chains = false;
+    for history in shelf.histories.iter().filter(|it| !it.pieces.is_empty()) {
+        let folder = history.path(location);
         let chains = history.chains();
         if chains.is_empty() {
             warning(&format!("{} has pieces of the log, but no backup.", folder.display()));
         }
         // A backup without pieces has only its own moment, and its own row.
         for chain in chains.iter().filter(|it| it.first != it.last) {
+            has_chains = true;
             line(&format!(
                 "log      any moment from {} ({}) to {} ({})  {}",
                 stamp(chain.first_unix_ms),
@@ -132,14 +150,22 @@ fn print_chains(histories: &[History]) {
             ));
         }
     }
+
+    if has_chains {
+        line("note     these times are rounded down. For the end of a chain, give its position");
+    }
+    if let Some(stray) = shelf.strays().first() {
+        let stray = shelf.path(stray);
+        warning(&format!("some pieces belong to no history, such as {}.", stray.display()));
+    }
 }
 
 /// Tells scripts how far the archived log continues each backup.
-fn add_reach(rows: &mut [Row], histories: &[History]) {
-    for history in histories {
+fn add_reach(rows: &mut [Row], shelf: &Shelf) {
+    for history in shelf.histories.iter().filter(|it| !it.pieces.is_empty()) {
         let chains = history.chains();
         for backup in &history.backups {
-            let file = history.path(backup);
+            let file = shelf.path(&history.name_of(backup));
             let row = rows.iter_mut().find(|it| it.json["file"].as_str() == file.to_str());
             if let Some((row, chain)) = row.zip(chains.iter().rfind(|it| it.first <= backup.last)) {
                 row.json["restorable_until"] = json!({
@@ -186,31 +212,36 @@ fn unopened(file: &Path, bytes: u64) -> Row {
         json["last"] = json!({ "term": name.last.term, "index": name.last.index });
     }
     json["time_unix_ms"] = named_unix_ms.unwrap_or_default().into();
-    let time_unix_ms = named_unix_ms.unwrap_or(modified_unix_ms);
-    let time = match time_unix_ms {
-        0 => "(time unknown)".into(),
-        changed if named_unix_ms.is_none() => {
+    let time = match (named_unix_ms, modified_unix_ms) {
+        (Some(known), _) => utc(known).format("%FT%TZ").to_string(),
+        (None, 0) => "(time unknown)".into(),
+        (None, changed) => {
             format!("(time unknown, file changed {})", utc(changed).format("%FT%TZ"))
         }
-        known => utc(known).format("%FT%TZ").to_string(),
     };
     let kind = if is_encrypted { "encrypted" } else { "not encrypted" };
     let text = format!("stored   {time}  {origin}{bytes} bytes, {kind}, not verified  {shown}");
-    Row { time_unix_ms, json, text }
+    // A copy gives a file a new date, which must not make it the newest.
+    Row { time_unix_ms: named_unix_ms.unwrap_or_default(), json, text }
 }
 
-fn warn_of_histories(rows: &[Row], intact: &[Backup]) {
-    let listed = rows.iter().filter_map(|it| it.json["history"].as_str().map(String::from));
-    let fetched = intact.iter().filter(|it| is_url(&it.file));
-    let fetched = fetched.filter_map(|it| Some(BackupName::parse(it.file.to_str()?)?.history));
-    let histories = BTreeSet::from_iter(listed.chain(fetched));
-    if histories.len() > 1 {
+/// The rows of backups that were verified show their cluster, and the others do not.
+fn warn_of_histories(location: &Path, shelf: &Shelf, has_unverified: bool) {
+    let copies = shelf.copies();
+    let count = histories(&copies).len();
+    if count < 2 {
+        return;
+    }
+
+    if has_unverified {
         warning(&format!(
-            "these backups are of {} histories. Each restore or recovery begins one, and so does \
-             an empty reinstallation, whose positions count from I1 again. One cluster can also \
-             have several, if a directory got its first backup after the members had changed.",
-            histories.len()
+            "these backups are of {count} histories. Each restore or recovery begins one, and so \
+             does an empty reinstallation, whose positions count from I1 again."
         ));
+    }
+    if let Err(doubt) = choose(&copies, Moment::Latest) {
+        let refusal = Refusal::without_commands(Refusal::new(location, doubt).into());
+        warning(&format!("{refusal}."));
     }
 }
 

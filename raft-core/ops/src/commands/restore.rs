@@ -16,7 +16,8 @@ use crate::backup::moment::MomentFlags;
 use crate::backup::request::BACKED_UP;
 use crate::backup::restore::{HoldGuard, RivalGuard, give_to_owner, running_others, wanted};
 use crate::backup::rewind::Rewound;
-use crate::backup::source::{self, IdentityFlag};
+use crate::backup::shelf::doubt;
+use crate::backup::source::IdentityFlag;
 use crate::cli::confirmation::{Confirmation, IgnoredYes};
 use crate::cli::output::{line, warning};
 use crate::commands::particulars::{Destination, NewNode, Particulars};
@@ -71,7 +72,11 @@ impl CompareArgs {
     /// Warns as `restore` does, and then asks. A backup that it cannot open is judged by its name.
     pub async fn run(&self, of: &Particulars) -> anyhow::Result<()> {
         let backup = Backup::read(&self.file, of.content).ok();
-        if warn_of_choice(of, &self.file, backup.as_ref(), self.backup_dir.as_deref()).await {
+        let of_content = backup.and_then(|it| it.doubt(self.backup_dir.as_deref(), of.content));
+        let of_name = Box::pin(doubt(&self.file, None)).await;
+        let doubts = Vec::from_iter(of_content.into_iter().chain(of_name));
+        if !doubts.is_empty() {
+            warning(&doubts.join(" "));
             self.confirmation.ask("The service will have only what this backup holds.")?;
         }
         Ok(())
@@ -86,7 +91,7 @@ impl<D: Destination> RestoreArgs<D> {
             Rewound::of(&self.file, self.moment.get(), identity, &config.data_dir).await?;
         let Rewound { plain, base, reached, .. } = &rewound;
         let backup = Backup::read(&plain.path, of.content)?.named(base);
-        warn_of_choice(of, base, Some(&backup), backup_dir.as_deref()).await;
+        backup.doubt(backup_dir.as_deref(), of.content).iter().for_each(|it| warning(it));
 
         // These words give the same state again, also after the archived log has grown.
         let mut shown = base.display().to_string();
@@ -154,23 +159,6 @@ impl<D: Destination> RecoverArgs<D> {
         }
         Ok(ExitCode::SUCCESS)
     }
-}
-
-/// Warns, and returns `true`, if the content or the name of a backup suggests a wrong choice.
-async fn warn_of_choice(
-    of: &Particulars,
-    file: &Path,
-    backup: Option<&Backup>,
-    backup_dir: Option<&Path>,
-) -> bool {
-    let mut doubts = Vec::from_iter(backup.and_then(|it| it.doubt(backup_dir, of.content)));
-    let is_restored = backup.is_some_and(|it| it.summary.lineage_id != it.summary.cluster_id);
-    doubts.extend(source::doubt(file, is_restored).await);
-    if doubts.is_empty() {
-        return false;
-    }
-    warning(&doubts.join(" "));
-    true
 }
 
 fn record(of: &Particulars, data_dir: &Path, act: &'static str, subject: String) {

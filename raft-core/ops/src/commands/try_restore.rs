@@ -9,14 +9,13 @@ use clap::Args;
 
 use crate::backup::catalogue::{Backup, Content};
 use crate::backup::encryption::Identity;
-use crate::backup::inventory::BackupName;
 use crate::backup::moment::{MOMENT, MomentFlags};
 use crate::backup::rewind::Rewound;
 use crate::backup::shelf::or_newest;
-use crate::backup::source::{doubt, room_for_copy};
+use crate::backup::source::room_for_copy;
 use crate::backup::trial::{self, Load};
 use crate::cli::duration;
-use crate::cli::output::{result, warning};
+use crate::cli::output::result;
 use crate::clock::{stamp, unix_ms};
 use crate::commands::backup::describe;
 use crate::commands::particulars::Particulars;
@@ -49,10 +48,10 @@ impl TrialFlags {
         identity: Option<Identity>,
         as_json: bool,
     ) -> Result<ExitCode> {
-        let (source, moment) = or_newest(path, self.moment.get()).await?;
+        let (source, moment) =
+            Box::pin(or_newest(path, self.moment.get(), identity.clone())).await?;
         let room = room_for_copy(&source);
         let rewound = Rewound::of(&source, moment, identity, &room).await?;
-        doubt(&rewound.base, false).await.iter().for_each(|it| warning(it));
 
         let file = &rewound.plain.path;
         let mut backup = Backup::read(file, of.content)?.named(&rewound.base);
@@ -66,8 +65,7 @@ impl TrialFlags {
         }
         ensure!(backup.content.is_data(), "{backup} restores, but has no data of this service");
 
-        let name = rewound.base.to_str().and_then(BackupName::parse);
-        let made = name.map_or(backup.summary.time_unix_ms, |it| it.time_unix_ms);
+        let made = rewound.made_unix_ms().unwrap_or(backup.summary.time_unix_ms);
         ensure!(
             self.max_log_age.is_none() || rewound.archived_unix_ms.is_some(),
             "{backup} restores, but without an archived log, which --max-log-age asks for"

@@ -11,9 +11,13 @@ use raft_core_types::schema::{Schema, Types};
 use telegraph_proto::raft::entry::Payload;
 use telegraph_proto::raft::{BackupHead, Command, Entry};
 
-use crate::storage::offline::backup::lineage_of;
+use crate::storage::offline::backup::{BackupSummary, lineage_of, summary_of};
 use crate::storage::offline::backup_file::reader::{BackupItem, BackupReader};
 use crate::storage::offline::error::OfflineError;
+
+/// Terms from this one on were taken from a clock, in milliseconds since 1970.
+#[doc(hidden)]
+pub const CLOCK_TERM_MIN: u64 = 1_000_000_000_000;
 
 /// The state machine's part of a backup: the image of a snapshot, if there is one, and the commands
 /// after it. Read them in this order.
@@ -106,7 +110,7 @@ impl Read for Body<'_> {
     }
 }
 
-fn next_payload(reader: &mut BackupReader) -> Result<Option<Payload>, OfflineError> {
+fn next_payload(reader: &mut BackupReader<impl Read>) -> Result<Option<Payload>, OfflineError> {
     while let Some(item) = reader.next()? {
         if let BackupItem::Entry(Entry { payload, .. }, _) = item {
             return Ok(payload);
@@ -126,7 +130,23 @@ pub struct BackupOrigin {
 impl BackupOrigin {
     /// Reads the beginning of a backup. Fails if that is damaged.
     pub fn of(file: &Path) -> Result<BackupOrigin, OfflineError> {
-        let mut reader = BackupReader::open(file)?;
+        BackupOrigin::read(BackupReader::open(file)?)
+    }
+
+    /// Works like [`BackupOrigin::of`] on a stream, which errors call `name`.
+    #[doc(hidden)]
+    pub fn of_stream(from: &mut dyn Read, name: &Path) -> Result<BackupOrigin, OfflineError> {
+        BackupOrigin::read(BackupReader::new(from, name)?)
+    }
+
+    /// Returns what the head says. The rest of the backup was not verified.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn summary(&self) -> BackupSummary {
+        summary_of(&self.head)
+    }
+
+    fn read(mut reader: BackupReader<impl Read>) -> Result<BackupOrigin, OfflineError> {
         let mut first = reader.head.snapshot.clone().and_then(|it| it.membership?.membership);
         while first.is_none()
             && let Some(payload) = next_payload(&mut reader)?
@@ -156,8 +176,12 @@ impl BackupOrigin {
             let mut own = self.incarnations.iter();
             return own.any(|(id, own)| other.incarnations.get(id).is_some_and(|it| it != own));
         }
-        // A cluster that was never restored cannot continue one that was.
-        let newer = std::cmp::max_by_key(self, other, |it| it.time_unix_ms());
+        // A cluster that was never restored cannot continue one that was. If both have taken their
+        // terms from a clock, those tell which began later, even if a backup has a wrong date.
+        let terms = [self, other].map(|it| it.head.term);
+        let are_times = terms.iter().all(|term| *term >= CLOCK_TERM_MIN);
+        let age = |it: &&BackupOrigin| if are_times { it.head.term } else { it.time_unix_ms() };
+        let newer = std::cmp::max_by_key(self, other, age);
         newer.head.lineage_id.is_empty() || lineage_of(&self.head) != lineage_of(&other.head)
     }
 }

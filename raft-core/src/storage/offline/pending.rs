@@ -172,6 +172,31 @@ pub(crate) fn bytes_after(log: &dyn LogStore, after: Position, applied: Position
     log.bytes_between(after.index + 1, applied.index + 1).ok()
 }
 
+/// Returns the position that a log has at the index of `last`, and the time of its last command
+/// after `after` and up to there. It is `None` if that entry was purged or is beyond `committed`.
+/// Blocks.
+pub(crate) fn end_of_range(
+    log: &dyn LogStore,
+    after: Position,
+    last: Position,
+    committed: Position,
+) -> Option<(Position, Option<u64>)> {
+    // Just after a snapshot was installed, the log can still hold entries that were never
+    // committed. One that has the committed entry has none of those before it.
+    if last.index > committed.index || record_at(log, committed.index)?.term != committed.term {
+        return None;
+    }
+
+    let own = Position { term: record_at(log, last.index)?.term, index: last.index };
+    let records = (after.index + 1..=last.index).rev().map_while(|index| record_at(log, index));
+    let mut entries = records.map_while(|record| entry_of(&record, Path::new("log")).ok());
+    let time_unix_ms = entries.find_map(|entry| match entry.payload {
+        Some(Payload::Command(command)) => Some(command.time_unix_ms),
+        _ => None,
+    });
+    Some((own, time_unix_ms))
+}
+
 fn record_at(log: &dyn LogStore, index: u64) -> Option<Record> {
     log.read(index, index + 1, 0).ok()?.pop().filter(|record| record.index == index)
 }

@@ -40,7 +40,7 @@ use std::time::{Duration, Instant};
 use client_faults::OF_THE_RELAY;
 use faults::Fault;
 use firewall::Rule;
-use hosted::incidents::INCIDENTS;
+use hosted::incidents::{INCIDENTS, REHEARSAL};
 use hosted::service::Service;
 use site::{CLIENTS, MANAGERS, Pace, Site};
 use target::Target;
@@ -97,15 +97,20 @@ fn endure_all<S: Target>(site: &mut S, mut faults: Vec<Fault<S>>) {
 #[ignore = "needs root"]
 fn a_hosted_service_survives_faults_and_its_operator() {
     if isolated("nemesis::a_hosted_service_survives_faults_and_its_operator") {
-        let mut service = Service::new(seed(), pause());
+        let named = chosen_faults(&[], INCIDENTS);
+        let archives = named.iter().any(|it| it.0 == REHEARSAL);
+        let mut service = Service::new(seed(), pause(), archives);
         let faults = if env::var_os("NEMESIS_FAULTS").is_some() {
-            chosen_faults(&[], INCIDENTS)
+            named
         } else {
             let mut of_machines = chosen_faults(&[], &[]);
             of_machines.sort_by_cached_key(|_| service.random().number());
             [INCIDENTS, &of_machines[..2]].concat()
         };
         endure_all(&mut service, faults);
+        if archives {
+            hosted::rehearsal::check_archive(&mut service);
+        }
         service.finish();
     }
 }

@@ -5,7 +5,8 @@
 //! repairs the cluster as the manual says. `record.rs` checks what the callers were told.
 //!
 //! `NEMESIS_PROGRAM` is the path of the service. Without `NEMESIS_FAULTS`, a run has each incident
-//! and two drawn faults of machines.
+//! and two drawn faults of machines. The nodes archive their logs in each run that has a rehearsal
+//! (`rehearsal.rs`). The other runs also work with releases that have no archive.
 
 mod callers;
 mod deployments;
@@ -14,5 +15,6 @@ mod operator;
 pub(crate) mod power;
 mod program;
 mod record;
+pub(crate) mod rehearsal;
 pub(crate) mod service;
 pub(crate) mod upgrade;

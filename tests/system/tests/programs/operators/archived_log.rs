@@ -10,9 +10,9 @@ use telegraph_test_support::{Process, eventually};
 use crate::operators::offsite::{OTHER, PRIVATE, PUBLIC};
 use crate::operators::site::{Kind, Site, with_both};
 
-const TRY: &str = "backups b --try-restore --identity key";
+pub(super) const TRY: &str = "backups b --try-restore --identity key";
 
-fn serve(site: &Site, more: &str) -> Process {
+pub(super) fn serve(site: &Site, more: &str) -> Process {
     fs::write(site.path("key"), PRIVATE).unwrap();
     let plan = "--backup-dir b --backup-every 360d --backup-log-every 1s";
     let node = site.serve(0, &format!("{} {plan} {more}", site.alone(0, 1)));
@@ -25,7 +25,7 @@ fn position(json: &Value) -> Position {
 }
 
 /// Returns a position after the write, once that is archived.
-fn write(site: &Site, name: &str) -> Position {
+pub(super) fn write(site: &Site, name: &str) -> Position {
     site.write("https", name);
     let written = position(&site.objects(&format!("backup {name}.backup"))[0]["last"]);
     eventually("the piece", || {
@@ -53,6 +53,7 @@ fn a_restore_reaches_its_moment_or_names_the_last_one_that_it_can() {
         let holds = |count: u32| format!(" {count} {}", site.either("account", "command"));
         let time = &site.objects(&format!("{TRY} --until {bob}"))[0]["time_unix_ms"];
         site.ends("backups b", 0, "any moment from");
+        site.ends("backups b", 0, "For the end of a chain, give its position");
         site.ends(&format!("{TRY} --max-log-age 1h"), 0, &holds(3));
         site.ends(&format!("{TRY} --max-log-age 1ms"), 1, "outside --max-log-age");
         site.ends(&format!("{TRY} --until {time}"), 0, &holds(2));
@@ -93,6 +94,8 @@ fn a_restore_reaches_its_moment_or_names_the_last_one_that_it_can() {
         write(site, "dave");
         let said = site.ends(&restore(2, "b --latest"), 0, site.either("2 accounts", "1 command"));
         assert!(!said.contains("warning"), "{said}");
+        let said = site.ends(&format!("{TRY} --before 2999-01-01T00:00Z"), 1, "none has this");
+        assert!(!said.contains("--until"), "{said}");
 
         // Without its backup, that history must not give way to the abandoned one.
         drop(node);

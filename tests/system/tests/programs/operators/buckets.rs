@@ -1,29 +1,45 @@
 //! Habits of S3 stores that MinIO does not show on request.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::process::Command;
+use std::sync::Arc;
 
 use telegraph_test_support::shown;
 
-use crate::operators::site::{Kind, Site};
+use crate::operators::site::{Kind, Site, use_store};
 
 /// Gives a command a store that answers the head of each request, which it gets in lower case.
-fn with_store(mut command: Command, answer: impl Fn(&str) -> Vec<u8> + Send + 'static) -> Command {
+fn with_store(
+    mut command: Command,
+    answer: impl Fn(&str) -> Vec<u8> + Send + Sync + 'static,
+) -> Command {
+    use_store(&mut command, start_store(move |head, _| answer(&head.to_lowercase())));
+    command
+}
+
+/// Starts a store that answers each request from its head and body, on a thread of its own.
+pub(super) fn start_store(
+    answer: impl Fn(&str, Vec<u8>) -> Vec<u8> + Send + Sync + 'static,
+) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    command.env("AWS_ENDPOINT_URL_S3", format!("http://{}", listener.local_addr().unwrap()));
-    command.envs([("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", "key")]);
+    let address = listener.local_addr().unwrap();
+    let answer = Arc::new(answer);
 
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten().map(BufReader::new) {
-            let mut head = String::new();
-            while stream.read_line(&mut head).is_ok_and(|length| length > 2) {}
-            let head = head.to_lowercase();
-            let _ = stream.read_exact(&mut vec![0; number_after(&head, "content-length: ")]);
-            let _ = stream.get_mut().write_all(&answer(&head));
+            let answer = Arc::clone(&answer);
+            std::thread::spawn(move || {
+                let mut head = String::new();
+                while stream.read_line(&mut head).is_ok_and(|length| length > 2) {}
+                let mut body = vec![0; number_after(&head.to_lowercase(), "content-length: ")];
+                if !head.is_empty() && stream.read_exact(&mut body).is_ok() {
+                    let _ = stream.get_mut().write_all(&answer(&head, body));
+                }
+            });
         }
     });
-    command
+    address
 }
 
 fn number_after(head: &str, name: &str) -> usize {
@@ -31,7 +47,7 @@ fn number_after(head: &str, name: &str) -> usize {
     rest.split(['\r', '-']).next().unwrap().parse().unwrap()
 }
 
-fn response(status: u16, headers: &str, body: &[u8]) -> Vec<u8> {
+pub(super) fn response(status: u16, headers: &str, body: &[u8]) -> Vec<u8> {
     let common = "Connection: close\r\nETag: \"1\"\r\nLast-Modified: Fri, 01 Jan 2027 00:00:00 GMT";
     [format!("HTTP/1.1 {status} -\r\n{common}\r\n{headers}\r\n").as_bytes(), body].concat()
 }

@@ -153,6 +153,16 @@ fn a_gap_in_log_time_is_shown_and_its_acceptance_is_reported() {
         let mut node = site.serve(0, &flags);
         site.write("https", "alice");
         node.terminate();
+
+        // A small gap closes by itself, but an operator must allow for it in a moment.
+        let mut behind = site.command(&format!("serve {flags}"));
+        behind.env("LD_PRELOAD", &library).env("FAKETIME", "-200");
+        behind.env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+        let mut node = site.start(0, behind);
+        site.comes_to("status", 0, "--before and --until take log time");
+        assert_eq!(site.objects("status")[0]["problems"], serde_json::json!([]));
+        node.terminate();
+
         let mut ahead = site.command(&format!("serve {flags}"));
         ahead.env("LD_PRELOAD", library).env("FAKETIME", "+200d");
         ahead.env("FAKETIME_DONT_FAKE_MONOTONIC", "1");

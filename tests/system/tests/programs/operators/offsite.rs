@@ -116,6 +116,7 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         let restore = |nth, file: &str| format!("restore {file} {}", site.alone(nth, 1));
         site.ends(&(restore(2, empty) + " --identity key"), 0, "ANOTHER HISTORY");
         site.ends(&format!("backups {empty} --try-restore --identity key"), 1, "ANOTHER HISTORY");
+        site.ends("backups backups --try-restore --identity key", 1, "has had more writes");
         site.ends(&restore(1, &good), 1, "--identity");
         let said = site.ends(
             &(restore(1, &good) + " --identity key"),
@@ -136,7 +137,7 @@ fn a_script_learns_of_a_longer_history_without_opening_a_backup() {
         fs::write(file, "age-encryption.org/v1").unwrap();
     }
     assert!(!site.ends(&format!("volume compare {long}"), 0, "").contains("ANOTHER"));
-    site.ends("backups backups", 0, "One cluster can also have several");
+    site.ends("backups backups", 0, "the newest is a new installation");
     let compare = format!("volume compare {short}");
     site.ends(&compare, 0, "ANOTHER HISTORY");
     let terminal = Terminal::start(&site.command(&compare));

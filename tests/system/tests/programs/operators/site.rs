@@ -1,6 +1,7 @@
 //! Runs each program with the same command lines.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -24,6 +25,8 @@ pub(super) struct Site {
     directory: TempDir,
     pub(super) raft: [String; 3],
     pub(super) rest: [String; 3],
+    /// The S3 store of all commands.
+    pub(super) store: Option<SocketAddr>,
 }
 
 /// Runs a test with manager and host at once.
@@ -44,11 +47,21 @@ fn with_each(kinds: &[Kind], test: fn(&Site)) {
     });
 }
 
+pub(super) fn use_store(command: &mut Command, store: SocketAddr) {
+    command.env("AWS_ENDPOINT_URL_S3", format!("http://{store}"));
+    command.envs([("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", "key")]);
+}
+
 impl Site {
     pub(super) fn new(kind: Kind) -> Site {
         let addresses = || [(); 3].map(|()| format!("127.0.0.1:{}", free_port()));
-        let site =
-            Site { kind, directory: TempDir::new().unwrap(), raft: addresses(), rest: addresses() };
+        let site = Site {
+            kind,
+            directory: TempDir::new().unwrap(),
+            raft: addresses(),
+            rest: addresses(),
+            store: None,
+        };
         site.ends("certs init --dir certs", 0, "ca.key");
         site
     }
@@ -91,6 +104,7 @@ impl Site {
             ("TELEGRAPH_DISCOVERY_LISTEN", "off"),
             ("TELEGRAPH_BCRYPT_COST", "10"),
         ]);
+        self.store.iter().for_each(|store| use_store(&mut command, *store));
         command
     }
 

@@ -12,11 +12,15 @@ use super::callers::View;
 use super::deployments;
 use super::operator::Attempt::{Killed, Whole};
 use super::program::SPARE;
+use super::rehearsal;
 use super::service::Service;
 use crate::nemesis::faults::Fault;
 use crate::nemesis::firewall::{self, Rule};
 use crate::nemesis::supervisor::RETIRED;
 use crate::nemesis::target::{NODES, Target as _};
+
+/// Name of the incident that needs an archived log.
+pub(crate) const REHEARSAL: &str = "rehearsal";
 
 pub(crate) const INCIDENTS: &[Fault<Service>] = &[
     ("backups", back_up_around_an_outage),
@@ -37,6 +41,10 @@ pub(crate) const INCIDENTS: &[Fault<Service>] = &[
     }),
     ("disaster-restore", |service| disaster(service, restore_somewhere)),
     ("disaster-recover", |service| disaster(service, recover_somewhere)),
+    (REHEARSAL, |service| {
+        rehearsal::rehearse(service);
+        repair(service)
+    }),
 ];
 
 /// Backs up a running node, a stopped one, one that has crashed right after the last write, and one

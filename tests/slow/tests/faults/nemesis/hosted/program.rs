@@ -18,6 +18,9 @@ pub(super) const SPARE: u8 = 6;
 /// Host at which backups are tried. It knows no other host, and none knows it.
 pub(super) const TRIAL: u8 = 7;
 
+/// Stands for a bucket, or the copies of all backup directories. Each host has a folder in it.
+pub(super) const ARCHIVE: &str = "archive";
+
 /// A build of the service. The operator's commands always come from the present one.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Build {
@@ -47,11 +50,12 @@ impl Build {
 pub(super) struct Program {
     /// The working directory of all hosts.
     pub(super) directory: TempDir,
+    archives: bool,
 }
 
 impl Program {
-    pub(super) fn new() -> Program {
-        Program { directory: tempfile::tempdir().unwrap() }
+    pub(super) fn new(archives: bool) -> Program {
+        Program { directory: tempfile::tempdir().unwrap(), archives }
     }
 
     pub(super) fn file(&self, name: &str) -> PathBuf {
@@ -71,9 +75,16 @@ impl Program {
     }
 
     pub(super) fn server(&self, host: u8, build: Build) -> Process {
+        self.server_with(host, build, self.archives && host != TRIAL)
+    }
+
+    pub(super) fn server_with(&self, host: u8, build: Build, archives: bool) -> Process {
         let clock = Clock::of(self.directory.path(), host).install();
-        let serve = "serve --no-auth --stop-wait 0s --request-timeout 1s";
-        Process::of(self.command(host, build, &clock, serve), self.log(host))
+        let mut serve = "serve --no-auth --stop-wait 0s --request-timeout 1s".to_owned();
+        if archives {
+            serve += &format!(" --backup-dir {ARCHIVE}/{host} --backup-log-every 1s");
+        }
+        Process::of(self.command(host, build, &clock, &serve), self.log(host))
     }
 
     /// Runs a command within another program, if `wrapper` names one. One that hangs ends with 124.

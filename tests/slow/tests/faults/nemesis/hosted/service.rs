@@ -1,5 +1,6 @@
 //! The nodes of the service with their load, and the checks of their answers.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -44,6 +45,8 @@ pub(crate) struct Service {
     pub(super) backups: Vec<Backup>,
     /// Hosts at which a restore or a recovery was killed. Only these may refuse to start.
     pub(super) unfinished: BTreeSet<u8>,
+    /// Whether a fault has changed a clock, after which the times in the archive prove nothing.
+    pub(super) was_clock_wrong: Cell<bool>,
     random: Random,
     tasks: JoinSet<()>,
     runtime: Runtime,
@@ -56,12 +59,15 @@ pub(crate) struct Service {
 
 impl Service {
     /// Starts the nodes, and callers that make a pause after each write and read.
-    pub(crate) fn new(seed: u64, pause: Duration) -> Service {
-        Service::of(Build::Present, Disks::Ext4, seed, pause)
+    pub(crate) fn new(seed: u64, pause: Duration, archives: bool) -> Service {
+        Service::with(Program::new(archives), Build::Present, Disks::Ext4, seed, pause)
     }
 
     pub(super) fn of(build: Build, disks: Disks, seed: u64, pause: Duration) -> Service {
-        let program = Program::new();
+        Service::with(Program::new(false), build, disks, seed, pause)
+    }
+
+    fn with(program: Program, build: Build, disks: Disks, seed: u64, pause: Duration) -> Service {
         Network::new(program.directory.path());
         clock::prepare();
         let hosts = Vec::from_iter((1..=TRIAL).map(|host| format!("--host={}", address(host))));
@@ -77,6 +83,7 @@ impl Service {
             cluster: String::new(),
             backups: Vec::new(),
             unfinished: BTreeSet::new(),
+            was_clock_wrong: Cell::new(false),
             random: Random::new(seed),
             tasks: JoinSet::new(),
             runtime: Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap(),
@@ -233,6 +240,7 @@ impl Target for Service {
     }
 
     fn clock(&self, host: u8) -> Clock {
+        self.was_clock_wrong.set(true);
         Clock::of(self.program.directory.path(), host)
     }
 
