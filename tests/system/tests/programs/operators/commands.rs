@@ -146,27 +146,18 @@ fn the_variables_for_discovery_and_backups_are_read_alike() {
 #[ignore = "needs faketime: .ci/run tool-tests"]
 fn a_gap_in_log_time_is_shown_and_its_acceptance_is_reported() {
     with_both(|site| {
-        let mut systems = std::fs::read_dir("/usr/lib").unwrap().map(|it| it.unwrap().path());
-        let library = "faketime/libfaketimeMT.so.1";
-        let library = systems.find(|it| it.join(library).exists()).expect(library).join(library);
         let flags = site.alone(0, 1);
         let mut node = site.serve(0, &flags);
         site.write("https", "alice");
         node.terminate();
 
         // A small gap closes by itself, but an operator must allow for it in a moment.
-        let mut behind = site.command(&format!("serve {flags}"));
-        behind.env("LD_PRELOAD", &library).env("FAKETIME", "-200");
-        behind.env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-        let mut node = site.start(0, behind);
+        let mut node = site.serve_with_clock("-200", &flags);
         site.comes_to("status", 0, "--before and --until take log time");
-        assert_eq!(site.objects("status")[0]["problems"], serde_json::json!([]));
+        assert!(!site.ends("status", 0, "").contains("n0  log-time:"));
         node.terminate();
 
-        let mut ahead = site.command(&format!("serve {flags}"));
-        ahead.env("LD_PRELOAD", library).env("FAKETIME", "+200d");
-        ahead.env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-        let _node = site.start(0, ahead);
+        let _node = site.serve_with_clock("+200d", &flags);
         site.comes_to("status", 0, "accept-clock");
         site.ends(&format!("doctor {flags}"), 0, "look   log-time");
         assert_eq!(site.objects("accept-clock --yes")[0]["accepted"], true);

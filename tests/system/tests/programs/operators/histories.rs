@@ -77,6 +77,31 @@ fn a_rehearsal_is_never_taken_for_production() {
 }
 
 #[test]
+#[ignore = "needs faketime: .ci/run tool-tests"]
+fn the_undo_of_a_start_with_a_wrong_date_is_not_undone() {
+    let site = &Site::new(Kind::Host);
+    let mut node = serve(site, "");
+    let good = write(site, "alice");
+    node.terminate();
+    let wrong = only_folder_but(site, "");
+
+    let flags = format!("{} --backup-dir b --backup-log-every 1s", site.alone(0, 1));
+    let node = site.serve_with_clock("+2h", &flags);
+    site.write("https", "undone");
+    site.ends("backup --scheduled", 0, "");
+    site.lose(0, node);
+
+    site.ends(&format!("restore b --until {good} {}", site.alone(0, 1)), 0, "Restored");
+    let _node = serve(site, "");
+    write(site, "bob");
+    site.ends(TRY, 1, "times and terms disagree");
+    assert!(!site.ends("backups b", 0, DOUBT).contains("installations"));
+
+    fs::write(site.path(&wrong).join("abandoned"), "").unwrap();
+    site.ends("dump --backup b --latest", 0, r#"["alice","bob"]"#);
+}
+
+#[test]
 fn plain_backups_of_a_reinstallation_fail_the_trial() {
     let site = &Site::new(Kind::Host);
     fs::create_dir(site.path("b")).unwrap();

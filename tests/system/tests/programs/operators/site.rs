@@ -129,6 +129,17 @@ impl Site {
         self.start(nth, self.command(&format!("serve {flags}")))
     }
 
+    /// Starts `n0` with a clock that is wrong by an offset, such as `+2h`. Needs faketime.
+    pub(super) fn serve_with_clock(&self, offset: &str, flags: &str) -> Process {
+        let mut systems = fs::read_dir("/usr/lib").unwrap().map(|it| it.unwrap().path());
+        let library = "faketime/libfaketimeMT.so.1";
+        let library = systems.find(|it| it.join(library).exists()).expect(library).join(library);
+        let mut command = self.command(&format!("serve {flags}"));
+        command.env("LD_PRELOAD", library).env("FAKETIME", offset);
+        command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+        self.start(0, command)
+    }
+
     pub(super) fn start(&self, nth: usize, command: Command) -> Process {
         let mut process = Process::of(command, self.path(&format!("n{nth}.log")));
         process.start();
