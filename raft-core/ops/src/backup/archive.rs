@@ -154,6 +154,12 @@ impl Archive {
         RETRY_PAUSE.min(self.schedule.every / 12)
     }
 
+    /// Returns the pause until the next listing of a node that has waited so long for a quorum.
+    /// It doubles for a bucket, whose requests are billed, and which a new leader lists at once.
+    pub(super) fn quorum_pause(&self, waited: Duration) -> Duration {
+        if self.is_bucket() { waited.min(self.retry_pause()).max(TICK) } else { TICK }
+    }
+
     /// Lists all but the pieces. Other subdirectories of a directory may be unreadable.
     pub(super) async fn inventory(&self, store: &Store) -> Result<Inventory> {
         let depth = if self.is_bucket() { Depth::All } else { Depth::Histories };
@@ -186,9 +192,10 @@ impl Archive {
         let newest = id.and_then(|it| inventory.newest(it, (period + 1) * self.period_ms()));
         self.findings().newest_unix_ms = newest;
         let Some(mut history) = history else {
-            self.findings().due_since.get_or_insert_with(Instant::now);
-            ensure!(requests.is_empty(), "no current backup can be made without a quorum");
-            return Ok(FORMATION_PAUSE);
+            let waited = self.findings().due_since.get_or_insert_with(Instant::now).elapsed();
+            let why = if node.is_fenced() { "by a fenced node" } else { "without a quorum" };
+            ensure!(requests.is_empty(), "no current backup can be made {why}");
+            return Ok(self.quorum_pause(waited).max(FORMATION_PAUSE));
         };
 
         let covered = newest.map(|time| time / self.period_ms());
@@ -380,7 +387,8 @@ impl Archive {
         store.delete(&Vec::from_iter(surplus.iter().map(BackupName::to_string))).await?;
 
         // A follower has made the backup if the leader cannot reach the store.
-        let has_made_newest = self.findings().stored.as_ref() == history.backups.last();
+        let has_made_newest =
+            self.findings().stored.as_ref().is_some_and(|it| history.ends_with(it));
         if !self.is_in_charge(node) && !has_made_newest {
             return Ok(None);
         }
@@ -433,5 +441,18 @@ mod tests {
         for (free, all) in [(6_552, 65_536), (99_999, 1 << 30), (20, 50)] {
             assert!(check_inodes(free, all).is_err(), "{free} of {all}");
         }
+    }
+
+    #[test]
+    fn a_bucket_is_listed_ever_more_seldom_without_a_quorum() {
+        let every = Duration::from_hours(24);
+        let archive = Archive {
+            schedule: BackupSchedule { directory: "s3://bucket".into(), every, keep: 1 },
+            recipients: Recipients::parse(&[]).unwrap(),
+            log_every: None,
+            shared: Shared::default(),
+        };
+        let pauses = [Duration::ZERO, TICK * 8, every].map(|it| archive.quorum_pause(it));
+        assert_eq!(pauses, [TICK, TICK * 8, RETRY_PAUSE]);
     }
 }

@@ -61,7 +61,20 @@ pub(crate) struct Doubt {
 
 /// Returns the history that has a moment, with all its copies. `copies` must not be empty.
 pub(crate) fn choose(copies: &[Span], moment: Moment) -> Result<Span, Doubt> {
-    let all = histories(copies);
+    // The first path is offered to the operator, and a standby's copy may begin too late.
+    let begins_in_time = |path: &PathBuf| {
+        let mut own = copies.iter().filter(|it| it.paths.contains(path));
+        own.any(|it| moment.includes(it.first.index, it.first_unix_ms))
+    };
+    choose_among(histories(copies), moment).map_err(|mut doubt| {
+        for candidate in &mut doubt.candidates {
+            candidate.paths.sort_by_key(|path| !begins_in_time(path));
+        }
+        doubt
+    })
+}
+
+fn choose_among(all: Vec<Span>, moment: Moment) -> Result<Span, Doubt> {
     if let [only] = &all[..] {
         return Ok(only.clone());
     }
@@ -120,17 +133,54 @@ pub(crate) fn objection_to(copies: &[Span], folder: &Path) -> Option<(&'static s
     Some((words, candidates.find(|it| !is_named(it))?))
 }
 
+/// Returns what an operator who has named only a location must be told about the choice.
+pub(crate) fn cautions(copies: &[Span], chosen: &Span, moment: Moment) -> Vec<String> {
+    let folder = chosen.paths[0].display();
+    let mut all = Vec::new();
+    if chosen.closed_id.is_some() || chosen.is_abandoned {
+        all.push(format!("this takes {folder}, which is NO LONGER IN USE: {chosen}."));
+    }
+
+    if moment == Moment::Latest {
+        for other in histories(copies).iter().filter(|it| it.last_unix_ms > chosen.last_unix_ms) {
+            let other = other.paths[0].display();
+            all.push(format!("{other} is newer, but is marked as abandoned."));
+        }
+    } else if let Some((words, other)) = objection_to(copies, &chosen.paths[0]) {
+        let other = other.paths[0].display();
+        all.push(format!("{folder} is of ANOTHER HISTORY than {other}, which {words}."));
+    }
+    all
+}
+
 /// Joins the copies of each history, and returns the histories by their beginnings.
 pub(crate) fn histories(copies: &[Span]) -> Vec<Span> {
     let mut all = Vec::<Span>::new();
     for copy in copies {
         // A cluster that was set back has the same marks in both of its pasts.
-        let is_same = |it: &mut Span| it.closed_id == copy.closed_id && it.is_of_cluster(copy);
+        let closed_id = copy.closed_id.clone().or_else(|| lost_past_of(copy, copies));
+        let copy = Span { closed_id, ..copy.clone() };
+        let is_same = |it: &mut Span| it.closed_id == copy.closed_id && it.is_of_cluster(&copy);
         let same = Vec::from_iter(all.extract_if(.., is_same));
-        all.push(same.into_iter().fold(copy.clone(), Span::join));
+        all.push(same.into_iter().fold(copy, Span::join));
     }
     all.sort_by_key(Span::began_unix_ms);
     all
+}
+
+/// Returns the id of the closed history that an open copy belongs to. A node closes only its own
+/// folder, so that of a node which never returned stays open. Such a copy began within the closed
+/// history, and had ended when the cluster began the next one.
+fn lost_past_of(copy: &Span, copies: &[Span]) -> Option<String> {
+    let (closed, mut later): (Vec<&Span>, Vec<&Span>) =
+        copies.iter().filter(|it| it.is_of_cluster(copy)).partition(|it| it.closed_id.is_some());
+    later.retain(|it| it.first_unix_ms > copy.first_unix_ms);
+    later.retain(|it| it.first_unix_ms >= copy.last_unix_ms);
+
+    let within = closed.into_iter().filter(|it| copy.first_unix_ms <= it.last_unix_ms);
+    let past = within.min_by_key(|it| it.last_unix_ms)?;
+    let has_successor = later.iter().any(|it| it.first_unix_ms >= past.last_unix_ms);
+    past.closed_id.clone().filter(|_| has_successor)
 }
 
 fn without_abandoned(mut spans: Vec<Span>) -> Vec<Span> {

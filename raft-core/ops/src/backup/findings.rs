@@ -82,13 +82,21 @@ pub(super) struct Archived {
     pub(super) index: u64,
     /// When this node had applied nothing beyond that index.
     pub(super) was_current: Instant,
-    /// If not, the location may lack much more, and `was_current` is when that came into doubt.
+    /// If not, the location may lack much more than the writes since `was_current`.
     pub(super) is_known: bool,
 }
 
 impl Archived {
     pub(super) fn unknown() -> Archived {
         Archived { index: 0, was_current: Instant::now(), is_known: false }
+    }
+
+    /// The time stays, because the metric and its alert must not start anew within an outage.
+    pub(super) fn doubt_beyond(&mut self, index: u64) {
+        if self.index > index {
+            self.index = 0;
+            self.is_known = false;
+        }
     }
 }
 
@@ -136,5 +144,24 @@ impl Shared {
         self.findings().requests.0.push(request);
         self.wake.notify_one();
         answer.await.unwrap_or_else(|_| Err("the schedule has stopped".into()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_doubt_does_not_shorten_the_time_that_the_archive_lacks() {
+        let mut archived = Archived { index: 7, was_current: Instant::now(), is_known: true };
+        tokio::time::advance(Duration::from_hours(3)).await;
+        archived.doubt_beyond(7);
+        assert!(archived.is_known);
+
+        archived.doubt_beyond(0);
+        assert_eq!((archived.index, archived.is_known), (0, false));
+        assert_eq!(archived.was_current.elapsed(), Duration::from_hours(3));
     }
 }

@@ -88,6 +88,8 @@ impl History {
                 self.authors.insert(format!("{}{FOLDER}{file}", self.id));
             }
         }
+        self.strays.sort();
+        self.strays.dedup();
         self.add_pieces(pieces);
     }
 
@@ -193,9 +195,14 @@ impl History {
         self.pieces.iter().map(|it| it.time_unix_ms).max()
     }
 
+    /// Returns whether a backup is the newest. Its time may be finer than that in its name.
+    pub(super) fn ends_with(&self, backup: &BackupName) -> bool {
+        self.backups.last().is_some_and(|it| it.to_string() == backup.to_string())
+    }
+
     /// Returns the time of the newest data.
     pub(crate) fn end_unix_ms(&self) -> u64 {
-        let of_piece = self.pieces.last().map(|it| it.time_unix_ms);
+        let of_piece = self.pieces.iter().max_by_key(|it| it.last).map(|it| it.time_unix_ms);
         self.backups.last().map(|it| it.time_unix_ms).max(of_piece).unwrap_or_default()
     }
 }
@@ -276,5 +283,21 @@ mod tests {
             names.retain(|name| !is_surplus(name, &oldest));
             assert_eq!((names.len(), &spans(&names)[..]), (left, expected));
         }
+    }
+
+    #[test]
+    fn the_end_has_the_time_of_the_piece_that_reaches_furthest() {
+        let overlapping = format!("{OURS}/log/20270101T010000Z_T1-I30_T2-I50.piece");
+        let history = History::among([names(), vec![overlapping]].concat(), OURS);
+        assert_eq!(history.end_unix_ms(), history.backups[0].time_unix_ms + 3_600_000);
+    }
+
+    #[test]
+    fn a_node_recognises_its_backup_although_the_name_has_whole_seconds() {
+        let history = History::among(names(), OURS);
+        let mut stored = history.backups[2].clone();
+        stored.time_unix_ms += 567;
+        assert!(history.ends_with(&stored));
+        assert!(!history.ends_with(&history.backups[1]));
     }
 }

@@ -115,6 +115,20 @@ pub(super) async fn list_end(store: &Store, history: &mut History) -> Result<()>
     list_pieces(store, history, newest.as_ref(), Moment::Latest).await
 }
 
+/// Works like [`list_end`], but lists all if a restore could otherwise end too early. 0.1.3 gave
+/// pieces without commands the time of a backup, which may be gone. If log time is far behind, only
+/// such pieces are listed. They share their time, or do not reach the newest backup.
+pub(super) async fn list_certain_end(store: &Store, history: &mut History) -> Result<()> {
+    list_end(store, history).await?;
+    let newest = history.backups.last().map_or(0, |it| it.last.index);
+    let reaches_backup = history.pieces.iter().any(|it| it.last.index >= newest);
+    let time_passes = history.pieces.windows(2).any(|it| it[0].time_unix_ms != it[1].time_unix_ms);
+    if reaches_backup && time_passes {
+        return Ok(());
+    }
+    list_pieces(store, history, None, Moment::Latest).await
+}
+
 /// Lists the pieces that lead from a backup to a moment, and at least one before that backup.
 pub(super) async fn list_pieces(
     store: &Store,
@@ -269,5 +283,21 @@ mod tests {
             let (_, history) = end_of(&directory).await;
             assert_eq!(history.chains().last().unwrap().last.index, 1001, "{ahead}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_piece_with_the_time_of_a_deleted_backup_does_not_hide_the_end() {
+        for range in ["T1-I400_T1-I401", "T1-I899_T1-I900"] {
+            let directory = archive(300_000);
+            create(&directory, &format!("log/{}_{range}.piece", time(299_000)));
+            let (store, mut history) = end_of(&directory).await;
+            list_certain_end(&store, &mut history).await.unwrap();
+            assert_eq!(history.chains().last().unwrap().last.index, 1001, "{range}");
+        }
+
+        let directory = archive(0);
+        let (store, mut history) = end_of(&directory).await;
+        list_certain_end(&store, &mut history).await.unwrap();
+        assert_eq!(history.pieces.len(), 111);
     }
 }

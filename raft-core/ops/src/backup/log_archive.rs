@@ -256,10 +256,8 @@ impl LogArchive {
 
     /// Withdraws the claim that the location reaches further than an index.
     fn doubt_beyond(&self, index: u64) {
-        if let Some(archived) = &mut self.archive.findings().archived
-            && archived.index > index
-        {
-            *archived = Archived::unknown();
+        if let Some(archived) = &mut self.archive.findings().archived {
+            archived.doubt_beyond(index);
         }
     }
 

@@ -24,12 +24,22 @@ pub(super) struct Lister {
     next: Option<Instant>,
     /// Pause after the last failure. It doubles, and is zero while listings succeed.
     pause: Duration,
+    /// Since when listings have been useless for lack of a quorum.
+    unchecked_since: Option<Instant>,
 }
 
 impl Lister {
     pub(super) fn new(archive: Arc<Archive>, node: Node) -> Lister {
         let next = Some(Instant::now());
-        Lister { archive, node, running: None, stored: Vec::new(), next, pause: Duration::ZERO }
+        Lister {
+            archive,
+            node,
+            running: None,
+            stored: Vec::new(),
+            next,
+            pause: Duration::ZERO,
+            unchecked_since: None,
+        }
     }
 
     pub(super) fn is_failing(&self) -> bool {
@@ -39,6 +49,7 @@ impl Lister {
     /// Gives up a listing that is outdated before it has ended, and asks for another.
     pub(super) fn restart(&mut self) {
         self.running = None;
+        self.unchecked_since = None;
         self.list_within(Duration::ZERO);
     }
 
@@ -70,9 +81,11 @@ impl Lister {
             self.pause = Duration::ZERO;
         }
         let Some(mut history) = listed? else {
-            self.list_within(TICK);
+            let waited = self.unchecked_since.get_or_insert_with(Instant::now).elapsed();
+            self.list_within(self.archive.quorum_pause(waited));
             return Ok(None);
         };
+        self.unchecked_since = None;
 
         let mut stored = mem::take(&mut self.stored);
         stored.retain(|it| it.history == history.id);

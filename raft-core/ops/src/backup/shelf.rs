@@ -8,11 +8,11 @@ use anyhow::{Context as _, Result, bail, ensure};
 use raft_core::Position;
 use raft_core::offline::join::{Moment, Point};
 
-use crate::backup::choice::{Span, choose, histories, objection_to};
+use crate::backup::choice::{Reason, Span, cautions, choose, histories, objection_to};
 use crate::backup::encryption::Identity;
 use crate::backup::history::{Chain, History};
 use crate::backup::inventory::{BackupName, Inventory, NO_ID, is_mark};
-use crate::backup::listing::{Depth, Outline, list_end, list_pieces, outline};
+use crate::backup::listing::{Depth, Outline, list_certain_end, list_pieces, outline};
 use crate::backup::location::is_backup;
 use crate::backup::loose::{self, Loose, lineage_of, origin_of};
 use crate::backup::piece::{PieceName, is_piece};
@@ -66,12 +66,7 @@ pub(crate) async fn or_newest(
     };
 
     shelf.check_unplaced(&loose, Moment::Latest)?;
-    if let Ok(origin) = &newest.origin {
-        // A file does not show which folder is of its cluster, but which are of other ones.
-        let mut copies = shelf.copies();
-        let lineage = lineage_of(origin);
-        copies.retain(|it| it.lineage.as_ref().is_some_and(|it| it.id != lineage.id));
-        copies.extend(loose::spans(&loose));
+    if let Some(copies) = shelf.copies_with(&loose) {
         choose(&copies, Moment::Latest).map_err(|doubt| Refusal::new(source, doubt))?;
     }
     Ok((newest.file.clone(), None))
@@ -83,12 +78,26 @@ pub(crate) async fn doubt(named: &Path, identity: Option<Identity>) -> Option<St
     let named = named.canonicalize().unwrap_or_else(|_| named.into());
     let is_file = BackupName::parse(named.to_str()?).is_some();
     let folder = if is_file { named.parent()? } else { &named };
-    if !is_mark(folder.file_name()?.to_str()?) {
+    let is_loose = !is_mark(folder.file_name()?.to_str()?);
+    // A pipe can be read only once.
+    if is_loose && !(is_backup(&named) && (named.is_file() || is_url(&named))) {
         return None;
     }
 
     let shelf = Shelf::of(folder.parent()?, identity, Depth::Histories).await.ok()?;
-    let copies = Some(shelf.copies()).filter(|it| !it.is_empty())?;
+    let copies =
+        if is_loose { shelf.copies_with(&shelf.read_loose().await)? } else { shelf.copies() };
+    if copies.is_empty() {
+        return None;
+    }
+    if is_loose {
+        // To go back to an earlier file is no mistake, and its content shows a reinstallation.
+        let reason = choose(&copies, Moment::Latest).err()?.reason;
+        if reason == Reason::Reinstallation || !copies.iter().any(|it| it.paths.contains(&named)) {
+            return None;
+        }
+    }
+
     let (words, other) = objection_to(&copies, folder)?;
     let other = other.paths[0].display();
     Some(format!("{} is of ANOTHER HISTORY than {other}, which {words}.", named.display()))
@@ -113,7 +122,7 @@ impl Shelf {
         let Outline { inventory, histories: mut all } =
             outline(&store, &name, depth).await.with_context(shown)?;
         for history in &mut all {
-            list_end(&store, history).await.with_context(shown)?;
+            list_certain_end(&store, history).await.with_context(shown)?;
         }
         all.retain(|it| !it.backups.is_empty() || !it.pieces.is_empty());
 
@@ -148,6 +157,21 @@ impl Shelf {
 
     pub(crate) fn copies(&self) -> Vec<Span> {
         self.histories.iter().filter_map(|it| it.span(&self.location)).collect()
+    }
+
+    /// Returns all from which the newest state is chosen, which may be a plain backup.
+    pub(crate) async fn copies_for_newest(&self) -> Vec<Span> {
+        self.copies_with(&self.read_loose().await).unwrap_or_else(|| self.copies())
+    }
+
+    /// Returns `None` unless one of these backups is the newest of all, and was read.
+    fn copies_with(&self, loose: &[Loose]) -> Option<Vec<Span>> {
+        let lineage = lineage_of(self.newer_than_histories(loose)?.origin.as_ref().ok()?);
+        // A file does not show which folder is of its cluster, but which are of other ones.
+        let mut copies = self.copies();
+        copies.retain(|it| it.lineage.as_ref().is_some_and(|it| it.id != lineage.id));
+        copies.extend(loose::spans(loose));
+        Some(copies)
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -222,6 +246,21 @@ impl Shelf {
         Ok(())
     }
 
+    /// Names the pieces that a restore from a named backup in this folder leaves out.
+    async fn warn_of_strays(&mut self) {
+        match outline(&self.store, NO_ID, Depth::All).await {
+            Ok(all) => self.inventory = all.inventory,
+            Err(error) => warning(&format!("misplaced pieces were not looked for: {error:#}.")),
+        }
+        if let Some(stray) = self.strays().last() {
+            warning(&format!(
+                "some pieces belong to no history, and are left out, such as {}. Put them into the \
+                 folder `log` beside their backup.",
+                self.path(stray).display()
+            ));
+        }
+    }
+
     /// Returns the copies of the history that has a moment, and keeps the other histories.
     async fn take_history(&mut self, moment: Moment) -> Result<Vec<History>> {
         let location = self.location.display();
@@ -241,12 +280,7 @@ impl Shelf {
             "no backup of a history was found in {location}; check the path, or name a file"
         );
         let chosen = choose(&copies, moment).map_err(|it| Refusal::new(&self.location, it))?;
-        for other in histories(&copies).iter().filter(|_| moment == Moment::Latest) {
-            if other.last_unix_ms > chosen.last_unix_ms {
-                let folder = other.paths[0].display();
-                warning(&format!("{folder} is newer, but is marked as abandoned."));
-            }
-        }
+        cautions(&copies, &chosen, moment).iter().for_each(|it| warning(it));
 
         let is_chosen = |it: &mut History| chosen.paths.contains(&it.path(&self.location));
         Ok(self.histories.extract_if(.., is_chosen).collect())
@@ -307,6 +341,10 @@ impl Route {
         let mut shelf = Shelf::of(folder, identity, Depth::Histories).await?;
         ensure!(shelf.inventory.0.contains_key(&*file), "{} does not exist", source.display());
 
+        // Any other folder may have much below it that is no concern of a restore.
+        if shelf.histories.iter().any(|it| it.folder.is_empty()) {
+            shelf.warn_of_strays().await;
+        }
         let own = shelf.histories.extract_if(.., |it| it.folder.is_empty()).next();
         let Some(history) = own else { return Ok(None) };
         let bases = Vec::from_iter(BackupName::of_file(&history.id, &file));
@@ -370,5 +408,23 @@ mod tests {
 
         add("whole", "T1-I15_T1-I30");
         assert!(latest().await.unwrap().folder.starts_with("whole/"));
+    }
+
+    #[tokio::test]
+    async fn pieces_in_a_subfolder_of_the_log_are_not_passed_over() {
+        let directory = tempfile::tempdir().unwrap();
+        let folder = directory.path().join("00000000000000aa");
+        fs::create_dir_all(folder.join("log/log")).unwrap();
+        for name in [
+            "20270101T000000Z-T1-I5.backup",
+            "log/20270101T000001Z_T1-I5_T1-I9.piece",
+            "log/log/20270101T000002Z_T1-I9_T1-I20.piece",
+            "log/log/._20270101T000002Z_T1-I9_T1-I20.piece",
+        ] {
+            fs::write(folder.join(name), "x").unwrap();
+        }
+        let route = Route::find(directory.path(), Moment::Latest, None).await;
+        let refusal = route.map(drop).unwrap_err().to_string();
+        assert!(refusal.contains("(1 in all), and it goes on to T1-I20"), "{refusal}");
     }
 }

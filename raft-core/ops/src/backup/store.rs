@@ -73,6 +73,21 @@ fn entries_of(directory: &Path) -> Result<Vec<(String, DirEntry)>> {
     Ok(named)
 }
 
+/// Returns the files in a directory and below it, as a bucket lists them. Blocks.
+fn entries_below(directory: &Path) -> Result<Vec<(String, DirEntry)>> {
+    let mut files = Vec::new();
+    for (name, entry) in entries_of(directory)? {
+        if entry.file_type().is_ok_and(|it| it.is_dir()) {
+            // No node has made this folder, so it must not stop one by being unreadable.
+            let inner = entries_below(&entry.path()).unwrap_or_default();
+            files.extend(inner.into_iter().map(|(file, entry)| (format!("{name}/{file}"), entry)));
+        } else {
+            files.push((name, entry));
+        }
+    }
+    Ok(files)
+}
+
 /// Returns `None` if the file was deleted meanwhile. Blocks.
 fn with_size((name, entry): (String, DirEntry)) -> Option<(String, u64)> {
     match entry.path().metadata() {
@@ -150,7 +165,7 @@ impl Store {
         Ok((files, folders))
     }
 
-    /// Returns the files of a folder whose names follow `after`, in order, until one is not wanted.
+    /// Returns the files below a folder whose names follow `after`, in order, while wanted.
     pub(super) async fn files_after(
         &self,
         folder: &str,
@@ -162,7 +177,7 @@ impl Store {
                 let directory = directory.join(folder);
                 let after = after.to_owned();
                 let reading = spawn_blocking(move || {
-                    let mut entries = entries_of(&directory)?;
+                    let mut entries = entries_below(&directory)?;
                     entries.retain(|(name, _)| *name > after);
                     entries.sort_by(|one, other| one.0.cmp(&other.0));
                     let wanted = entries.into_iter().take_while(|(name, _)| is_wanted(name));
@@ -173,7 +188,7 @@ impl Store {
             #[cfg(feature = "s3")]
             Store::Bucket(bucket) => bucket.files_after(folder, after, is_wanted).await?,
         };
-        files.retain(|(name, _)| !is_attachment(name));
+        files.retain(|(name, _)| !name.split('/').any(is_attachment));
         Ok(files)
     }
 

@@ -75,7 +75,7 @@ pub(super) async fn list(
     if !as_json {
         warn(&intact, count);
         if let Some(shelf) = &shelf {
-            warn_of_histories(path, shelf, is_url(path) || !rows.is_empty());
+            Box::pin(warn_of_histories(path, shelf, is_url(path) || !rows.is_empty())).await;
             print_chains(path, shelf);
         }
     }
@@ -226,20 +226,19 @@ fn unopened(file: &Path, bytes: u64) -> Row {
 }
 
 /// The rows of backups that were verified show their cluster, and the others do not.
-fn warn_of_histories(location: &Path, shelf: &Shelf, has_unverified: bool) {
-    let copies = shelf.copies();
-    let count = histories(&copies).len();
-    if count < 2 {
-        return;
-    }
-
-    if has_unverified {
+async fn warn_of_histories(location: &Path, shelf: &Shelf, has_unverified: bool) {
+    let count = histories(&shelf.copies()).len();
+    if count > 1 && has_unverified {
         warning(&format!(
             "these backups are of {count} histories. Each restore or recovery begins one, and so \
              does an empty reinstallation, whose positions count from I1 again."
         ));
     }
-    if let Err(doubt) = choose(&copies, Moment::Latest) {
+
+    let copies = shelf.copies_for_newest().await;
+    if !copies.is_empty()
+        && let Err(doubt) = choose(&copies, Moment::Latest)
+    {
         let refusal = Refusal::without_commands(Refusal::new(location, doubt).into());
         warning(&format!("{refusal}."));
     }

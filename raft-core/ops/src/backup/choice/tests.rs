@@ -273,3 +273,66 @@ fn a_named_history_gets_a_warning_unless_it_is_the_one_to_recommend() {
     assert_eq!(warned(&rehearsal, "rehearsal"), Some("production".into()));
     assert_eq!(warned(&rehearsal, "production"), Some("rehearsal".into()));
 }
+
+/// Returns the closed history of a server that was set back, and the one that has followed it.
+fn two_pasts(production: &Span) -> [Span; 2] {
+    let closed = Span { closed_id: Some("production".into()), ..production.clone() };
+    let present = Span {
+        paths: vec!["present".into()],
+        first: Position { index: 800, ..production.last },
+        first_unix_ms: unix_ms(101),
+        last: Position { index: 850, ..production.last },
+        last_unix_ms: unix_ms(110),
+        ..production.clone()
+    };
+    [closed, present]
+}
+
+#[test]
+fn a_copy_of_the_lost_past_that_nobody_has_closed_is_not_the_present() {
+    with_production(|production| {
+        let [closed, present] = two_pasts(&production);
+        let left = Span { paths: vec!["left".into()], ..production };
+        assert_eq!(latest(&[&closed, &left, &present]), Err(Reason::SetBack));
+        assert_eq!(latest(&[&abandoned(&closed), &left, &present]), Ok("present".into()));
+
+        // This node had none of the lost writes, and has gone on in its folder.
+        let kept = Span { last_unix_ms: unix_ms(110), ..left };
+        assert_eq!(latest(&[&abandoned(&closed), &kept, &present]), Ok("left".into()));
+
+        // Retention has since deleted all that this copy of the present has.
+        let stale = Span { last_unix_ms: unix_ms(102), ..present.clone() };
+        let present = Span { first_unix_ms: unix_ms(105), ..present };
+        assert_eq!(histories(&[closed, stale, present])[0].paths.len(), 1);
+    });
+}
+
+#[test]
+fn a_position_in_another_history_than_the_current_one_gets_a_warning() {
+    with_production(|production| {
+        let said = |copies: &[Span], index| {
+            let moment = Moment::Until(Point::Position(Position { index, ..production.last }));
+            cautions(copies, &choose(copies, moment).unwrap(), moment).join(" ")
+        };
+        let [closed, present] = two_pasts(&production);
+        for old in [abandoned(&closed), closed.clone()] {
+            let warned = said(&[old, present.clone()], 799);
+            assert!(warned.contains("NO LONGER IN USE"), "{warned}");
+            assert!(warned.contains("ANOTHER HISTORY than present"), "{warned}");
+        }
+        assert_eq!(said(&[abandoned(&closed), present], 820), "");
+
+        let undo = restored("undo", &production, 101, 102, 500);
+        assert!(said(&[production.clone(), undo], 700).contains("ANOTHER HISTORY than undo"));
+        assert_eq!(said(std::slice::from_ref(&production), 700), "");
+    });
+}
+
+#[test]
+fn a_refusal_offers_the_copy_that_has_the_moment() {
+    let voter = installed("voter", 0, 100, 900);
+    let standby = Span { first_unix_ms: unix_ms(80), ..installed("standby", 0, 100, 901) };
+    let rehearsal = restored("rehearsal", &voter, 50, 110, 400);
+    let doubt = choose(&[voter, standby, rehearsal], before(70)).unwrap_err();
+    assert_eq!(Vec::from_iter(doubt.candidates.iter().map(name)), ["voter", "rehearsal"]);
+}

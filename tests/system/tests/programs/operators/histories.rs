@@ -116,6 +116,34 @@ fn plain_backups_of_a_reinstallation_fail_the_trial() {
 }
 
 #[test]
+fn plain_backups_of_a_rehearsal_get_a_warning() {
+    let site = &Site::new(Kind::Host);
+    fs::create_dir(site.path("b")).unwrap();
+    let _production = site.serve(0, &site.alone(0, 1));
+    site.write("https", "alice");
+    site.ends("backup b/first.backup", 0, "");
+
+    let restore = |file: &str, nth| format!("restore b/{file}.backup {}", site.alone(nth, 1));
+    site.ends(&restore("first", 1), 0, "Restored");
+    let _rehearsal = site.serve(1, &site.alone(1, 1));
+    let term = |file: &str| {
+        let listed = site.objects(&format!("backups b/{file}.backup"));
+        listed[0]["last"]["term"].as_u64().unwrap()
+    };
+    eventually("a backup from after the first election", || {
+        _ = fs::remove_file(site.path("b/rehearsal.backup"));
+        site.comes_to("backup b/rehearsal.backup --data-dir n1", 0, "");
+        (term("rehearsal") > term("first")).then_some(())
+    });
+    assert!(!site.ends("backups b", 0, "").contains(DOUBT));
+    assert!(!site.ends("dump --backup b/first.backup", 0, "").contains("ANOTHER"));
+
+    site.ends("backup b/last.backup", 0, "");
+    site.ends("backups b", 0, DOUBT);
+    site.ends(&restore("rehearsal", 2), 0, "ANOTHER HISTORY");
+}
+
+#[test]
 fn a_standby_with_a_folder_of_its_own_raises_no_doubt() {
     let site = &Site::new(Kind::Host);
     let start = |nth| {
@@ -181,6 +209,8 @@ fn a_copied_folder_restores_all_that_it_holds_or_names_the_rest() {
 
     fs::rename(site.path("renamed/log"), site.path("renamed/pieces")).unwrap();
     dump("renamed", 1, "belongs to no history");
+    let file = site.objects("backups renamed")[0]["file"].clone();
+    dump(file.as_str().unwrap(), 0, "belong to no history, and are left out");
     site.ends("backups renamed --try-restore --identity key", 1, ".piece.age");
 }
 
@@ -228,6 +258,7 @@ fn a_server_that_was_set_back_leaves_its_old_history_alone() {
     let dump = |source: &str| format!("dump --backup {source} --latest");
     site.ends(&dump("b"), 1, "has two pasts");
     site.ends(&dump(&old), 0, r#"["alice","lost"]"#);
+    site.ends("status", 0, "a clone of this server");
 
     fs::write(site.path(&old).join("abandoned"), "").unwrap();
     site.ends("backup --scheduled", 0, "");
