@@ -43,6 +43,8 @@ pub fn balance(db: &Connection, account: &str) -> Result<i64> {
 }
 
 pub fn insert(db: &Connection, posting: &Posting) -> Result<()> {
+    // With named columns, this build still works after a later one has added another.
+    let insert = "INSERT INTO postings (reference, account, amount) VALUES (?, ?, ?)";
     let row = (&posting.reference, &posting.account, posting.amount);
-    db.prepare_cached("INSERT INTO postings VALUES (?, ?, ?)")?.execute(row).map(drop)
+    db.prepare_cached(insert)?.execute(row).map(drop)
 }

@@ -2,6 +2,8 @@
 
 mod ledger;
 mod store;
+#[cfg(test)]
+mod tests;
 mod web;
 
 use std::net::SocketAddr;

@@ -2,39 +2,73 @@
 
 use std::io::{BufRead as _, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use anyhow::ensure;
 use bytes::Bytes;
 use raft_core::command::Protocol;
+use raft_core::command::codec::{self, Undecodable, Unencodable};
 use raft_core::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
-use rusqlite::Connection;
+use rusqlite::{Connection, Transaction, TransactionBehavior};
+use serde::{Deserialize, Serialize};
 
 use crate::ledger::{self, Outcome, Posting};
+
+/// The columns that `export` writes.
+const EXPORTED: [&str; 3] = ["postings.reference", "postings.account", "postings.amount"];
+
+/// An enum, so that a later release can append variants.
+#[derive(Serialize, Deserialize)]
+pub enum Command {
+    Post(Posting),
+}
 
 pub struct Store {
     db: Connection,
     path: PathBuf,
+    /// Number of transactions that the file has had.
+    commits: i64,
 }
 
 impl Store {
-    pub fn open(path: &Path) -> rusqlite::Result<Store> {
-        let db = ledger::open(path)?;
+    pub fn open(path: &Path) -> anyhow::Result<Store> {
+        let mut db = ledger::open(path)?;
+        check_exported(&db)?;
+
+        // SQLite waits for another program's lock only if a transaction asks for it at once.
+        db.set_transaction_behavior(TransactionBehavior::Immediate);
+        db.busy_timeout(Duration::from_secs(3600))?;
         // Without WAL, a snapshot would block `apply`. Raft's log makes each write durable.
-        db.execute_batch("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL")?;
-        db.execute("CREATE TABLE IF NOT EXISTS raft (key BLOB PRIMARY KEY, value BLOB)", [])?;
-        Ok(Store { db, path: path.into() })
+        db.execute_batch(
+            "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
+             CREATE TABLE IF NOT EXISTS raft (key BLOB PRIMARY KEY, value BLOB);
+             CREATE TABLE IF NOT EXISTS raft_commits AS SELECT 0 AS count",
+        )?;
+        Ok(Store { commits: commits(&db)?, db, path: path.into() })
     }
 }
 
 impl Protocol for Store {
-    type Command = Posting;
+    type Command = Command;
     type Reply = Outcome;
+
+    // Version 1 of this ledger proposed a bare `Posting`. These two methods keep its logs readable,
+    // and let it run beside this version. A new service needs neither.
+    fn read_command(version: u32, bytes: &[u8]) -> Result<Command, Undecodable> {
+        if version == 1 { codec::decode(bytes).map(Command::Post) } else { codec::decode(bytes) }
+    }
+
+    fn write_command(version: u32, command: &Command) -> Result<Option<Vec<u8>>, Unencodable> {
+        let Command::Post(posting) = command;
+        (version == 1).then(|| codec::encode(posting)).transpose()
+    }
 }
 
 impl OnDiskStateMachine for Store {
     fn declaration(&self) -> Option<Declaration> {
-        Some(Declaration::of::<Store>(1))
+        Some(Declaration::of::<Store>(2))
     }
 
     fn holds_data(&self) -> Result<bool, MachineError> {
@@ -49,18 +83,23 @@ impl OnDiskStateMachine for Store {
 
     fn apply(&mut self, all: &[Entry], changes: RecordChanges) -> Result<Vec<Bytes>, MachineError> {
         let db = self.db.transaction().map_err(MachineError::new)?;
+        attempt(|| check_commits(&db, self.commits))?;
+
         let mut replies = Vec::new();
         for entry in all {
-            replies.push(entry.apply_typed::<Store, _>(|posting| ledger::post(&db, &posting))?);
+            replies.push(entry.apply_typed::<Store, _>(|command| match command {
+                Command::Post(posting) => ledger::post(&db, &posting),
+            })?);
         }
-        commit(db, &changes(&replies)).map_err(MachineError::new)?;
+        self.commits = commit(db, &changes(&replies)).map_err(MachineError::new)?;
         Ok(replies)
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
         let view = Connection::open(&self.path).map_err(MachineError::new)?;
+        view.execute_batch("BEGIN").map_err(MachineError::new)?;
         // Only its first read fixes what a transaction sees, so that must happen now.
-        view.execute_batch("BEGIN; SELECT 1 FROM raft").map_err(MachineError::new)?;
+        attempt(|| check_commits(&view, self.commits))?;
         Ok(Box::new(move |to| attempt(|| export(&view, BufWriter::new(to)))))
     }
 
@@ -71,7 +110,8 @@ impl OnDiskStateMachine for Store {
             for line in BufReader::new(from).lines() {
                 ledger::insert(&db, &serde_json::from_str(&line?)?)?;
             }
-            Ok(commit(db, records)?)
+            self.commits = commit(db, records)?;
+            Ok(())
         })
     }
 
@@ -80,24 +120,62 @@ impl OnDiskStateMachine for Store {
     }
 }
 
-/// Commits the engine's records together with the rows, so that no crash separates them.
-fn commit(db: rusqlite::Transaction, records: &Records) -> rusqlite::Result<()> {
+/// Commits the engine's records together with the rows, so that no crash separates them. Returns
+/// the number of commits.
+fn commit(db: Transaction, records: &Records) -> rusqlite::Result<i64> {
     for (key, value) in records {
         match value {
             Some(value) => db.execute("REPLACE INTO raft VALUES (?, ?)", (key, value))?,
             None => db.execute("DELETE FROM raft WHERE key = ?", [key])?,
         };
     }
-    db.commit()
+    db.execute("UPDATE raft_commits SET count = count + 1", [])?;
+    let count = commits(&db)?;
+    db.commit().map(|()| count)
+}
+
+fn commits(db: &Connection) -> rusqlite::Result<i64> {
+    db.prepare_cached("SELECT count FROM raft_commits")?.query_row([], |row| row.get(0))
+}
+
+/// The engine compares the records with its log only at a start. Until then, a batch would write
+/// the present position into an older copy.
+fn check_commits(db: &Connection, expected: i64) -> anyhow::Result<()> {
+    ensure!(commits(db)? == expected, "another program has replaced the store; restart the node");
+    Ok(())
 }
 
 fn export(db: &Connection, mut to: impl Write) -> anyhow::Result<()> {
+    check_exported(db)?;
     let mut all = db.prepare("SELECT reference, account, amount FROM postings ORDER BY rowid")?;
     for row in all.query_map([], |row| row.try_into())? {
         let (reference, account, amount) = row?;
         writeln!(to, "{}", serde_json::to_string(&Posting { reference, account, amount })?)?;
     }
     Ok(to.flush()?)
+}
+
+/// Refuses data that new nodes and all backups would lack. An empty table or an unused column, as
+/// a later release leaves behind at its rollback, does no harm.
+fn check_exported(db: &Connection) -> anyhow::Result<()> {
+    let mut columns = db.prepare(
+        "SELECT t.name, c.name, ifnull(c.dflt_value, 'NULL')
+         FROM sqlite_schema t, pragma_table_info(t.name) c WHERE t.type = 'table'
+         AND t.name NOT IN ('raft', 'raft_commits') AND t.name NOT GLOB 'sqlite_*'",
+    )?;
+    for row in columns.query_map([], |row| row.try_into())? {
+        let (table, column, default): (String, String, String) = row?;
+        let name = format!("{table}.{column}");
+        let used = format!(
+            "SELECT 1 FROM [{table}] WHERE [{column}] IS NOT ({default}) OR ? <> 'postings'"
+        );
+        ensure!(
+            EXPORTED.contains(&name.as_str()) || !db.prepare(&used)?.exists([table])?,
+            "{name} has data that no snapshot would have; add it to `export` and `restore`, or \
+             move it to another database"
+        );
+    }
+    Ok(())
 }
 
 fn attempt<T>(work: impl FnOnce() -> anyhow::Result<T>) -> Result<T, MachineError> {
@@ -112,8 +190,8 @@ fn the_store_obeys_the_laws() {
     let posting = |random: &mut Random| {
         let account = random.below(4).to_string();
         let amount = random.below(9) as i32 - 3;
-        raft_core::command::codec::encode(&Posting { reference: "r".into(), account, amount })
-            .unwrap()
+        let command = Command::Post(Posting { reference: "r".into(), account, amount });
+        raft_core::Command::new(codec::encode(&command).unwrap()).with_version(2)
     };
     MachineSuite::new(open, posting).check().unwrap();
 }

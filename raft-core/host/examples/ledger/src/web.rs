@@ -12,7 +12,7 @@ use raft_core::{Node, ReadLevel};
 use raft_core_host::embedded::Running;
 
 use crate::ledger::{self, Outcome, Posting};
-use crate::store::Store;
+use crate::store::{Command, Store};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -39,7 +39,7 @@ async fn post(State(app): State<App>, Json(posting): Json<Posting>) -> Answer<Ou
     let request = KeyedRequest::new(posting.reference.as_str(), content);
     let handle = Handle::<Store>::new(app.running.node().clone());
 
-    match handle.propose_request(request, &posting, TIMEOUT).await {
+    match handle.propose_request(request, &Command::Post(posting), TIMEOUT).await {
         Ok(answer) => Ok(Json(answer.value)),
         Err(
             error @ CommandError::Propose(
