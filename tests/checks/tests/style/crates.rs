@@ -18,6 +18,9 @@ struct Rule {
     not_at_all: &'static str,
 }
 
+/// The only crates that may link SQLite. No crate depends on the second.
+const WITH_SQLITE: &str = "raft-core-sqlite telegraph-features";
+
 const RULES: &[Rule] = &[
     Rule { name: "raft-core-input", uses: "", not_itself: "", not_at_all: "tokio" },
     Rule { name: "telegraph-test-support", uses: "", not_itself: "", not_at_all: "" },
@@ -106,6 +109,12 @@ const RULES: &[Rule] = &[
         uses: "raft-core raft-core-disk raft-core-types",
         not_itself: "openraft axum serde_json",
         not_at_all: "sled",
+    },
+    Rule {
+        name: "raft-core-sqlite",
+        uses: "raft-core",
+        not_itself: "openraft axum serde_json",
+        not_at_all: "sled redb",
     },
     Rule {
         name: "raft-core-ops",
@@ -281,7 +290,8 @@ pub(crate) fn check(metadata: &Value) -> Vec<Violation> {
             if is_engine && graph.manifest(linked).starts_with("peer-messaging/") {
                 wrong(format!("`{}` must not link `{}`", rule.name, graph.name(linked)));
             }
-            if has(rule.not_at_all, graph.name(linked)) {
+            let is_unwanted = graph.name(linked) == "libsqlite3-sys" && !has(WITH_SQLITE, name);
+            if is_unwanted || has(rule.not_at_all, graph.name(linked)) {
                 wrong(format!("`{}` must not link `{}`", rule.name, graph.name(linked)));
             }
         }
@@ -439,6 +449,18 @@ fn the_types_link_json_only_on_request() {
     let links_it =
         |more| cargo(&crate::root(), &format!("{arguments}{more}")).contains("serde_json");
     assert!(!links_it("") && links_it(" --features json"));
+}
+
+#[test]
+fn sqlite_is_linked_only_by_its_crate_which_leaves_bundling_to_the_service() {
+    let edges = [("raft-core-host", "rusqlite", None), ("rusqlite", "libsqlite3-sys", None)];
+    let what = "raft-core-host/Cargo.toml:1 `raft-core-host` must not link `libsqlite3-sys`";
+    assert_eq!(found(&["raft-core-host", "rusqlite", "libsqlite3-sys"], 1, &edges), [what]);
+
+    let arguments = "tree --offline --locked --edges no-dev --format {p}{f} -p raft-core-sqlite";
+    let tree = cargo(&crate::root(), arguments);
+    let bindings = tree.lines().find(|line| line.contains("libsqlite3-sys")).unwrap();
+    assert!(!bindings.split([',', ' ']).any(|feature| feature == "bundled"), "{bindings}");
 }
 
 #[test]

@@ -38,6 +38,7 @@ const NAMED: [Named; 10] = [
             "raft-core/host/examples/ledger/",
             "raft-core/ops/",
             "raft-core/sim/src/system.rs",
+            "raft-core/sqlite/examples/",
         ],
         why: "these crates also build for Windows",
     },

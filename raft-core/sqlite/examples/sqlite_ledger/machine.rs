@@ -1,0 +1,28 @@
+//! Presents the ledger to raft-core.
+
+use raft_core::Context;
+use raft_core_sqlite::SqliteMachine;
+use rusqlite::{Result, Transaction};
+use serde::{Deserialize, Serialize};
+
+use crate::ledger::{self, Outcome, Posting};
+
+pub(crate) struct Ledger;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Command {
+    Post(Posting),
+}
+
+impl SqliteMachine for Ledger {
+    type Command = Command;
+    type Reply = Outcome;
+
+    const MIGRATIONS: &[&str] = &[ledger::SCHEMA];
+
+    fn apply(db: &Transaction, command: Command, _: &Context) -> Result<Outcome> {
+        match command {
+            Command::Post(posting) => ledger::post(db, &posting),
+        }
+    }
+}

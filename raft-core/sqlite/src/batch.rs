@@ -1,0 +1,212 @@
+//! One attempt to apply a batch, in which each entry succeeds or is rejected on its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raft_core::{Context, Position};
+use rusqlite::config::DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY as FOREIGN_KEYS;
+use rusqlite::{ErrorCode, Result, Transaction, ffi};
+
+use crate::error::{Rejected, deterministic_code, failure};
+use crate::guards::{Author, Guards};
+use crate::machine::{Input, Kind, Migration, Seed, SqliteMachine};
+use crate::state::{self, Migrated};
+use crate::{inspection, schema};
+
+/// Number of pages that no batch can add in memory, and that only a lowered `max_page_count` lacks.
+const AMPLE_PAGES: i64 = 1 << 28;
+
+/// What outlasts an attempt. `ROLLBACK` ends the whole transaction, so the batch is repeated.
+#[derive(Default)]
+pub(crate) struct Findings {
+    /// Whether SQLite may write to the disk before the commit, as large migrations need.
+    pub(crate) spills: bool,
+    /// The entries that further attempts leave out.
+    left_out: BTreeMap<Position, Rejected>,
+    /// The entries that have hidden the cause of a rollback once.
+    doubted: BTreeSet<Position>,
+    /// Why commands were rejected.
+    pub(crate) texts: BTreeMap<Position, String>,
+    /// Why a migration was rejected.
+    pub(crate) failure: Option<String>,
+}
+
+pub(crate) struct Batch<'a> {
+    /// If it has ended after an entry, the batch must be repeated.
+    pub(crate) db: Transaction<'a>,
+    pub(crate) guards: &'a Guards,
+    pub(crate) migrated: Migrated,
+    pub(crate) findings: &'a mut Findings,
+}
+
+impl Batch<'_> {
+    /// Applies one entry. The outer error stops the node.
+    pub(crate) fn apply<M: SqliteMachine>(
+        &mut self,
+        Input(kind): Input<M::Command>,
+        at: &Context,
+    ) -> Result<Result<M::Reply, Rejected>> {
+        if let Some(reason) = self.findings.left_out.get(&at.position) {
+            return Ok(Err(*reason));
+        }
+        let (seed, command) = match kind {
+            Kind::Command(command) => (None, command),
+            Kind::Seeded(seed, command) => (Some(seed), command),
+            Kind::Migration(migration) => return self.migrate(&migration, at).map(Err),
+        };
+        if at.version.max(1) > self.migrated.number {
+            return Ok(Err(Rejected::NotMigrated));
+        }
+
+        self.undoable(Author::Command, at, seed, |it| {
+            let reply = it.guards.around(Author::Command, || M::apply(&it.db, command, at))?;
+            it.check_command().map(|()| reply)
+        })
+    }
+
+    fn check_command(&self) -> Result<()> {
+        let watch = self.guards.watch();
+        let inspection::Traits { has_autoincrement, has_virtual_tables, .. } = watch.traits;
+        drop(watch);
+
+        // FTS writes at the next savepoint, and that must be able to fail this command.
+        if has_virtual_tables {
+            self.execute("SAVEPOINT _raft_end")?;
+        }
+        // An ignored insert advances the sequence too, and no hook sees it.
+        if has_autoincrement && inspection::has_exhausted_sequence(&self.db)? {
+            return Err(self.guards.refuse(Rejected::HighestRowId));
+        }
+        Ok(())
+    }
+
+    fn migrate(&mut self, migration: &Migration, at: &Context) -> Result<Rejected> {
+        let &Migration { number, is_last, seed, ref sql } = migration;
+        // Only the version shows that all voters know this migration.
+        if at.version < number {
+            return Ok(Rejected::Forbidden);
+        } else if number <= self.migrated.number {
+            return Ok(Rejected::Migrated);
+        } else if number > self.migrated.number + 1 {
+            return Ok(Rejected::NotMigrated);
+        }
+
+        let outcome =
+            self.undoable(Author::Migration, at, Some(seed), |it| it.change_schema(sql))?;
+        self.guards.study(&self.db)?;
+        if let Err(reason) = outcome {
+            let text = self.findings.texts.remove(&at.position).unwrap_or(reason.to_string());
+            self.findings.failure = Some(format!("migration {number} has failed: {text}"));
+            return Ok(reason);
+        }
+        self.migrated = Migrated { number, has_tables: self.migrated.has_tables || is_last };
+        Ok(Rejected::Migrated)
+    }
+
+    fn change_schema(&self, sql: &str) -> Result<()> {
+        let db = &self.db;
+        let has_keys = db.db_config(FOREIGN_KEYS)?;
+        let orphans_before = if has_keys { self.orphans()? } else { None };
+        schema::unlock(db)?;
+
+        // Otherwise, rebuilding a table would delete its children. The pragma does nothing here.
+        db.set_db_config(FOREIGN_KEYS, false)?;
+        let result = self.guards.around(Author::Migration, || db.execute_batch(sql));
+        db.set_db_config(FOREIGN_KEYS, has_keys)?;
+        result?;
+
+        self.guards.study(db)?;
+        self.guards.check_clocks()?;
+        let problems = inspection::problems(db)?;
+        if !problems.is_empty() {
+            self.guards.note(Rejected::Unsupported);
+            return Err(failure(ffi::SQLITE_ERROR, problems.join("; ")));
+        }
+        if orphans_before.is_some() && self.orphans()? > orphans_before {
+            let text = "it leaves rows whose foreign keys have no parent";
+            return Err(failure(ffi::SQLITE_CONSTRAINT_FOREIGNKEY, text));
+        }
+
+        schema::lock(db)?;
+        state::record_schema(db)
+    }
+
+    /// Counts the violations of foreign keys, unless a key is so defined that it cannot be checked.
+    fn orphans(&self) -> Result<Option<i64>> {
+        match schema::number(&self.db, "SELECT count(*) FROM pragma_foreign_key_check") {
+            Err(error) if deterministic_code(&error).is_some() => Ok(None),
+            count => count.map(Some),
+        }
+    }
+
+    fn undoable<T>(
+        &mut self,
+        author: Author,
+        at: &Context,
+        seed: Option<Seed>,
+        work: impl FnOnce(&Self) -> Result<T>,
+    ) -> Result<Result<T, Rejected>> {
+        self.execute("SAVEPOINT _raft")?;
+        self.execute(state::RESET_COUNTERS)?;
+        self.guards.begin(at, seed);
+        let result = work(self);
+
+        let broken = self.guards.watch().broken;
+        let error = match (result, broken) {
+            (Ok(value), None) => return self.execute("RELEASE _raft").map(|()| Ok(value)),
+            (Ok(_), Some(reason)) => failure(ffi::SQLITE_ERROR, reason),
+            (Err(error), _) => error,
+        };
+        self.reject(author, at.position, error).map(Err)
+    }
+
+    /// Undoes an entry and returns the reason, or returns an error that is this node's own.
+    fn reject(&mut self, author: Author, at: Position, error: rusqlite::Error) -> Result<Rejected> {
+        let watch = self.guards.watch();
+        let (broken, is_rolled_back) = (watch.broken, watch.is_rolled_back);
+        let may_exhaust = author == Author::Command && watch.traits.has_autoincrement;
+        drop(watch);
+
+        // SQLite also says "full" when an AUTOINCREMENT has no next value. Only an attempt that
+        // writes nothing to the disk can tell the two apart.
+        let is_full = error.sqlite_error_code() == Some(ErrorCode::DiskFull);
+        let code = deterministic_code(&error);
+        let (reason, is_certain) = match (broken, code) {
+            (Some(reason @ Rejected::HighestRowId), None) if is_full => (reason, true),
+            (_, None) if is_full && may_exhaust && self.has_ample_pages()? => {
+                let has_spilled = std::mem::take(&mut self.findings.spills);
+                (broken.unwrap_or(Rejected::HighestRowId), !has_spilled)
+            }
+            (_, None) => return Err(error),
+            (_, Some(code)) => {
+                // A failed read also rolls back, and `apply` may have ignored that error.
+                let is_explained = code & 0xff == ffi::SQLITE_CONSTRAINT
+                    && code != ffi::SQLITE_CONSTRAINT_COMMITHOOK;
+                let is_certain =
+                    !is_rolled_back || is_explained || !self.findings.doubted.insert(at);
+                (broken.unwrap_or(Rejected::Sqlite(code)), is_certain)
+            }
+        };
+
+        if is_certain {
+            let text = if is_full { reason.to_string() } else { error.to_string() };
+            self.findings.texts.insert(at, text);
+            self.findings.left_out.insert(at, reason);
+        }
+        if is_certain && !is_rolled_back {
+            self.execute("ROLLBACK TO _raft")?;
+            self.execute("RELEASE _raft")?;
+        } else if !self.db.is_autocommit() {
+            self.execute("ROLLBACK")?;
+        }
+        Ok(reason)
+    }
+
+    fn has_ample_pages(&self) -> Result<bool> {
+        let limit = schema::number(&self.db, "PRAGMA max_page_count")?;
+        Ok(limit - schema::number(&self.db, "PRAGMA page_count")? > AMPLE_PAGES)
+    }
+
+    fn execute(&self, sql: &str) -> Result<()> {
+        self.db.prepare_cached(sql)?.execute([]).map(drop)
+    }
+}

@@ -1,0 +1,123 @@
+//! Rejections, which are replicated, and errors, which are not.
+
+use std::io;
+use std::path::Path;
+
+use raft_core::error::{CommandError, ReadError};
+use rusqlite::{ErrorCode, ffi};
+use serde::{Deserialize, Serialize};
+
+/// Why a node refuses a database that it has not written.
+pub(crate) const UNREPLICATED: &str = "it is a plain SQLite database. Import it with \
+    `Store::import`, restore that backup into an empty directory, and give the node a new file";
+
+/// Why a command has changed nothing. It is the same on every member, and so has no text of
+/// SQLite, which varies between versions.
+// Logs and backups contain the numbers of the variants, so only append to them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
+pub enum Rejected {
+    /// `apply` has returned an error with this [extended code](https://sqlite.org/rescode.html),
+    /// such as `ffi::SQLITE_CONSTRAINT_UNIQUE`. An error of rusqlite itself has the code 1.
+    #[error("a statement failed with SQLite's code {0}")]
+    Sqlite(i32),
+    /// A constraint or trigger with the resolution `ROLLBACK` was violated.
+    #[error("a constraint or trigger with ROLLBACK was violated")]
+    RolledBack,
+    /// It used a statement or function that is [not allowed](crate#what-apply-may-do).
+    #[error("it used a statement or function that could differ between nodes")]
+    Forbidden,
+    /// It called `random` or `randomblob`, but was not [seeded](crate::Input::seeded).
+    #[error("it needs random values, so propose it with `Input::seeded`")]
+    Unseeded,
+    /// It used the modifier `localtime` or `utc`.
+    #[error("'localtime' and 'utc' depend on each node's time zone")]
+    LocalTime,
+    /// It passed "now" to a function that an index or a generated column also calls.
+    #[error("'now' was passed to a function that an index or a generated column calls")]
+    IndexedTime,
+    /// It reached the rowid `i64::MAX`, after which SQLite fails or chooses rowids at random.
+    #[error("it reached the highest rowid")]
+    HighestRowId,
+    /// The migration that it needs has not been applied yet.
+    #[error("the migration that it needs has not been applied yet")]
+    NotMigrated,
+    /// A migration has led to a schema that cannot be replicated.
+    #[error("the schema cannot be replicated")]
+    Unsupported,
+    /// The entry was no command, but a migration, which has been applied. Only subscriptions and
+    /// the operator's `log` show this reply.
+    #[error("the entry was a migration, and has been applied")]
+    Migrated,
+}
+
+/// Error of a call of this crate.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The command is in the log, and has changed nothing.
+    #[error("the command was rejected: {}", text.clone().unwrap_or_else(|| reason.to_string()))]
+    #[non_exhaustive]
+    Rejected {
+        /// The replicated reply.
+        reason: Rejected,
+        /// The error's text, if this member still knows it. A later retry gets none.
+        text: Option<String>,
+    },
+    /// A migration that the call needs was not applied in time. The call had no effect.
+    #[error("{0}")]
+    NotMigrated(String),
+    /// The proposal failed, and [may have been applied](CommandError::may_have_happened).
+    #[error(transparent)]
+    Command(#[from] CommandError),
+    /// The read did not begin in time, or the node has stopped.
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    /// SQLite or the closure of a read has failed.
+    #[error(transparent)]
+    Sqlite(#[from] rusqlite::Error),
+    /// The file has data that was neither imported nor applied by a node.
+    #[error("the file was left as it is, because {UNREPLICATED}")]
+    Unreplicated,
+    /// A database, image or backup cannot be used. The text names the cause.
+    #[error("{0}")]
+    File(String),
+}
+
+impl Error {
+    /// Adds the name of the file.
+    pub(crate) fn at(self, path: &Path) -> Error {
+        match self {
+            Error::Unreplicated => self,
+            other => Error::File(format!("{}: {other}", path.display())),
+        }
+    }
+
+    pub(crate) fn io(error: io::Error) -> Error {
+        Error::File(error.to_string())
+    }
+}
+
+/// Returns the code of an error that follows from the statement and the data, and so occurs on
+/// every member. Returns `None` for all others, such as those of the disk, of memory and of locks.
+pub(crate) fn deterministic_code(error: &rusqlite::Error) -> Option<i32> {
+    let Some(&ffi::Error { code, extended_code }) = error.sqlite_error() else {
+        return Some(ffi::SQLITE_ERROR);
+    };
+    let is_deterministic = match code {
+        ErrorCode::ConstraintViolation
+        | ErrorCode::TypeMismatch
+        | ErrorCode::TooBig
+        | ErrorCode::ParameterOutOfRange
+        | ErrorCode::AuthorizationForStatementDenied => true,
+        // FTS5 says so when it is told to delete what it never had.
+        ErrorCode::DatabaseCorrupt => extended_code == ffi::SQLITE_CORRUPT_VTAB,
+        _ => extended_code & 0xff == ffi::SQLITE_ERROR,
+    };
+    is_deterministic.then_some(extended_code)
+}
+
+/// Creates an error as SQLite would.
+pub(crate) fn failure(code: i32, text: impl ToString) -> rusqlite::Error {
+    rusqlite::Error::SqliteFailure(ffi::Error::new(code), Some(text.to_string()))
+}

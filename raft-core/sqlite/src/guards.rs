@@ -1,0 +1,308 @@
+//! Makes the applying connection deterministic.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use raft_core::Context;
+use rusqlite::functions::{self, FunctionFlags};
+use rusqlite::hooks::{Action, AuthAction, AuthContext, Authorization};
+use rusqlite::types::{ToSqlOutput, Value, ValueRef};
+use rusqlite::{Connection, Result, ffi, params_from_iter};
+use sha2::{Digest as _, Sha256};
+
+use crate::error::{Rejected, failure};
+use crate::inspection::{self, CLOCKS, Traits};
+use crate::machine::Seed;
+use crate::schema::WRITE_GUARD;
+
+/// The functions behind the keywords, each with the one that computes it.
+const KEYWORDS: [(&str, &str); 3] =
+    [("current_date", "date"), ("current_time", "time"), ("current_timestamp", "datetime")];
+
+/// Functions that tell of a node's history or build. The authorizer would miss them in a default.
+const LOCAL_FUNCTIONS: [&str; 6] = [
+    "total_changes",
+    "sqlite_version",
+    "sqlite_source_id",
+    "sqlite_offset",
+    "sqlite_compileoption_get",
+    "sqlite_compileoption_used",
+];
+
+/// Tables that do the same.
+const LOCAL_TABLES: [&str; 3] = ["dbstat", "sqlite_dbpage", "sqlite_stmt"];
+
+/// Pragmas that set nothing. `ALTER TABLE`, FTS and R-trees run the last three themselves.
+const PRAGMAS: [&str; 6] =
+    ["table_info", "table_xinfo", "foreign_key_check", "quick_check", "data_version", "page_size"];
+
+/// Largest `randomblob`, in bytes. A caller's number must not keep every member hashing.
+const RANDOM_BYTES_MAX: usize = 1 << 20;
+
+/// Whose statements the connection runs.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Author {
+    #[default]
+    ThisCrate,
+    Command,
+    Migration,
+}
+
+/// What is known of the entry that is being applied.
+#[derive(Default)]
+pub(crate) struct Watch {
+    author: Author,
+    time_unix_ms: u64,
+    /// Has hashed the seed and the position. Each draw adds a byte.
+    random: Option<Sha256>,
+    /// The clocks that it has asked for "now".
+    asked: Vec<&'static str>,
+    /// The first rule that it has broken. This counts even if `apply` ignores the error.
+    pub(crate) broken: Option<Rejected>,
+    /// Whether SQLite has ended the transaction of the whole batch.
+    pub(crate) is_rolled_back: bool,
+    pub(crate) traits: Traits,
+}
+
+/// Shared by the connection's functions and hooks.
+#[derive(Clone, Default)]
+pub(crate) struct Guards(Arc<Mutex<Watch>>);
+
+impl Guards {
+    pub(crate) fn install(db: &mut Connection) -> Result<Guards> {
+        let guards = Guards::default();
+        let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
+        guards.replace_clocks(db, flags)?;
+        guards.replace_randomness(db, flags)?;
+        db.create_scalar_function(WRITE_GUARD, 0, flags, |_| Ok(0))?;
+        for name in LOCAL_FUNCTIONS {
+            let it = guards.clone();
+            let refuse =
+                move |_: &functions::Context<'_>| Err::<i32, _>(it.refuse(Rejected::Forbidden));
+            db.create_scalar_function(name, -1, flags, refuse)?;
+        }
+
+        // Some versions of rusqlite return a result, which only fails for a borrowed handle.
+        let [committing, rolling_back, updating, authorizing] = [(); 4].map(|()| guards.clone());
+        // After a rollback, each further statement of that command would commit by itself.
+        let _ = db.commit_hook(Some(move || committing.watch().author != Author::ThisCrate));
+        let _ = db.rollback_hook(Some(move || {
+            rolling_back.note(Rejected::RolledBack);
+            rolling_back.watch().is_rolled_back = true;
+        }));
+        let _ = db.update_hook(Some(move |_: Action, _: &str, _: &str, rowid: i64| {
+            if rowid == i64::MAX {
+                updating.note(Rejected::HighestRowId);
+            }
+        }));
+        let _ = db.authorizer(Some(move |asked: AuthContext<'_>| {
+            let verdict = authorize(authorizing.watch().author, &asked);
+            if verdict == Authorization::Deny {
+                authorizing.note(Rejected::Forbidden);
+            }
+            verdict
+        }));
+
+        guards.study(db)?;
+        Ok(guards)
+    }
+
+    /// Never call SQLite while you hold the result, because its hooks come here too.
+    pub(crate) fn watch(&self) -> MutexGuard<'_, Watch> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Forgets the last entry, and takes the time and the random values of the next one.
+    pub(crate) fn begin(&self, at: &Context, seed: Option<Seed>) {
+        let position = [at.position.term, at.position.index].map(u64::to_le_bytes);
+        let random = |seed| Sha256::new_with_prefix(seed).chain_update(position.as_flattened());
+        let mut watch = self.watch();
+        *watch = Watch {
+            time_unix_ms: at.time_unix_ms,
+            random: seed.map(random),
+            traits: std::mem::take(&mut watch.traits),
+            ..Watch::default()
+        };
+    }
+
+    /// Runs the service's statements.
+    pub(crate) fn around<T>(&self, author: Author, run: impl FnOnce() -> T) -> T {
+        self.watch().author = author;
+        let result = run();
+        self.watch().author = Author::ThisCrate;
+        result
+    }
+
+    /// Learns the schema. Call it whenever that may have changed, also by a rollback.
+    pub(crate) fn study(&self, db: &Connection) -> Result<()> {
+        // A restarted member has no statements that were compiled for an earlier schema either.
+        db.flush_prepared_statement_cache();
+        let traits = inspection::traits(db)?;
+        self.watch().traits = traits;
+        Ok(())
+    }
+
+    /// Fails if the time may have reached an index or a generated column.
+    pub(crate) fn check_clocks(&self) -> Result<()> {
+        let watch = self.watch();
+        let is_indexed = watch.asked.iter().any(|it| watch.traits.indexed_clocks.contains(it));
+        drop(watch);
+        if is_indexed { Err(self.refuse(Rejected::IndexedTime)) } else { Ok(()) }
+    }
+
+    pub(crate) fn note(&self, reason: Rejected) {
+        self.watch().broken.get_or_insert(reason);
+    }
+
+    pub(crate) fn refuse(&self, reason: Rejected) -> rusqlite::Error {
+        self.note(reason);
+        failure(ffi::SQLITE_ERROR, reason)
+    }
+
+    /// The replacements compute with the built-in functions of a second connection.
+    fn replace_clocks(&self, db: &Connection, flags: FunctionFlags) -> Result<()> {
+        let plain = Arc::new(Mutex::new(Connection::open_in_memory()?));
+        for (name, built_in) in CLOCKS.map(|name| (name, name)).into_iter().chain(KEYWORDS) {
+            // Otherwise an index could name a function that no other connection has.
+            if db.prepare(&format!("SELECT {built_in}(0, 0)")).is_err() {
+                continue;
+            }
+            // An index needs the flag. That is why "now" must be kept out of it.
+            let (arguments, flags) = match name {
+                _ if name != built_in => (0, flags),
+                "timediff" => (2, flags | FunctionFlags::SQLITE_DETERMINISTIC),
+                _ => (-1, flags | FunctionFlags::SQLITE_DETERMINISTIC),
+            };
+            let (it, plain) = (self.clone(), Arc::clone(&plain));
+            db.create_scalar_function(name, arguments, flags, move |call| {
+                let plain = plain.lock().unwrap_or_else(PoisonError::into_inner);
+                it.clock(
+                    &plain,
+                    name,
+                    built_in,
+                    (0..call.len()).map(|nth| call.get_raw(nth)).collect(),
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    fn clock(
+        &self,
+        plain: &Connection,
+        name: &'static str,
+        built_in: &str,
+        mut arguments: Vec<ValueRef<'_>>,
+    ) -> Result<Value> {
+        let first = usize::from(name == "strftime");
+        if arguments.len() < first {
+            return Ok(Value::Null);
+        }
+        if arguments.get(first).is_none_or(|it| is(it, "subsec") || is(it, "subsecond")) {
+            arguments.insert(first, "now".into());
+        }
+
+        let mut marks = vec!["?"; arguments.len()];
+        for (argument, mark) in arguments.iter_mut().zip(&mut marks).skip(first) {
+            if is(argument, "localtime") || is(argument, "utc") {
+                return Err(self.refuse(Rejected::LocalTime));
+            }
+            if is(argument, "now") {
+                *argument = ValueRef::Integer(self.ask_time(name)?.cast_signed());
+                *mark = "strftime('%Y-%m-%d %H:%M:%f', ? / 1000.0, 'unixepoch')";
+            }
+        }
+        let mut call = plain.prepare_cached(&format!("SELECT {built_in}({})", marks.join(",")))?;
+        let arguments = params_from_iter(arguments.into_iter().map(ToSqlOutput::Borrowed));
+        call.query_row(arguments, |row| row.get(0))
+    }
+
+    fn ask_time(&self, clock: &'static str) -> Result<u64> {
+        let mut watch = self.watch();
+        if !watch.asked.contains(&clock) {
+            watch.asked.push(clock);
+        }
+        let time_unix_ms = watch.time_unix_ms;
+        drop(watch);
+        self.check_clocks().map(|()| time_unix_ms)
+    }
+
+    fn replace_randomness(&self, db: &Connection, flags: FunctionFlags) -> Result<()> {
+        let it = self.clone();
+        db.create_scalar_function("random", 0, flags, move |_| {
+            let number =
+                i64::from_le_bytes(*it.draw()?.first_chunk().expect("a draw has 32 bytes"));
+            // As SQLite does, avoid the one number for which `abs` fails.
+            Ok(number.max(-i64::MAX))
+        })?;
+
+        let it = self.clone();
+        db.create_scalar_function("randomblob", 1, flags, move |call| {
+            let length = usize::try_from(call.get::<i64>(0)?).unwrap_or(0).max(1);
+            if length > RANDOM_BYTES_MAX {
+                return Err(it.refuse(Rejected::Sqlite(ffi::SQLITE_TOOBIG)));
+            }
+            let mut bytes = Vec::new();
+            while bytes.len() < length {
+                bytes.extend(it.draw()?);
+            }
+            bytes.truncate(length);
+            Ok(bytes)
+        })
+    }
+
+    fn draw(&self) -> Result<[u8; 32]> {
+        let next = |hash: &mut Sha256| {
+            hash.update([0]);
+            hash.clone().finalize().into()
+        };
+        let drawn = self.watch().random.as_mut().map(next);
+        drawn.ok_or_else(|| self.refuse(Rejected::Unseeded))
+    }
+}
+
+fn authorize(author: Author, asked: &AuthContext<'_>) -> Authorization {
+    let is_shared = |name: &str| {
+        let name = name.to_ascii_lowercase();
+        !name.starts_with("_raft") && !LOCAL_TABLES.contains(&name.as_str())
+    };
+    let is_migration = author == Author::Migration;
+    let is_allowed = match asked.action {
+        _ if author == Author::ThisCrate => true,
+        AuthAction::Select | AuthAction::Recursive | AuthAction::Function { .. } => true,
+        // Creating any temporary object inserts into the schema of that database.
+        AuthAction::Insert { .. } if asked.database_name == Some("temp") => false,
+        AuthAction::Savepoint { savepoint_name: name, .. }
+        | AuthAction::Read { table_name: name, .. }
+        | AuthAction::Insert { table_name: name }
+        | AuthAction::Update { table_name: name, .. }
+        | AuthAction::Delete { table_name: name } => is_shared(name),
+        AuthAction::Pragma { pragma_name, pragma_value } => {
+            match pragma_name.to_ascii_lowercase().as_str() {
+                // Many scripts set it. It has no effect in a transaction anyway.
+                "foreign_keys" if is_migration => return Authorization::Ignore,
+                "user_version" | "application_id" => is_migration || pragma_value.is_none(),
+                other => PRAGMAS.contains(&other),
+            }
+        }
+        AuthAction::CreateTable { table_name: name }
+        | AuthAction::CreateVtable { table_name: name, .. }
+        | AuthAction::CreateIndex { table_name: name, .. }
+        | AuthAction::CreateTrigger { table_name: name, .. }
+        | AuthAction::CreateView { view_name: name }
+        | AuthAction::AlterTable { table_name: name, .. }
+        | AuthAction::Reindex { index_name: name }
+        | AuthAction::DropTable { table_name: name }
+        | AuthAction::DropVtable { table_name: name, .. }
+        | AuthAction::DropIndex { table_name: name, .. }
+        | AuthAction::DropTrigger { table_name: name, .. }
+        | AuthAction::DropView { view_name: name } => is_migration && is_shared(name),
+        _ => false,
+    };
+    if is_allowed { Authorization::Allow } else { Authorization::Deny }
+}
+
+/// Compares as SQLite's date functions do: also a blob, and only up to a zero byte.
+fn is(value: &ValueRef<'_>, word: &str) -> bool {
+    let text = value.as_bytes().ok().and_then(|bytes| bytes.split(|byte| *byte == 0).next());
+    text.is_some_and(|text| text.eq_ignore_ascii_case(word.as_bytes()))
+}

@@ -1,0 +1,128 @@
+//! Finds what cannot be replicated in a database, after a migration and before an import.
+
+use rusqlite::{Connection, Result};
+
+use crate::error::deterministic_code;
+use crate::schema::{self, Key, Object, quote};
+use crate::state;
+use crate::syntax::{groups, tokens};
+
+/// The functions of SQLite that take "now".
+pub(crate) const CLOCKS: [&str; 7] =
+    ["date", "time", "datetime", "julianday", "unixepoch", "strftime", "timediff"];
+
+/// What the guards must know of a schema.
+#[derive(Default)]
+pub(crate) struct Traits {
+    /// Those of the [`CLOCKS`] whose results an index or a generated column may hold.
+    pub(crate) indexed_clocks: Vec<&'static str>,
+    pub(crate) has_autoincrement: bool,
+    pub(crate) has_virtual_tables: bool,
+}
+
+pub(crate) fn traits(db: &Connection) -> Result<Traits> {
+    let mut traits = Traits::default();
+    for Object { kind, sql, .. } in schema::objects(db)? {
+        let tokens = tokens(&sql);
+        let kept = match kind.as_str() {
+            "index" => vec![&tokens[..]],
+            "table" => groups(&tokens, "as"),
+            _ => Vec::new(),
+        };
+        let is_kept = |clock: &&str| kept.iter().any(|part| !groups(part, clock).is_empty());
+        traits.indexed_clocks.extend(CLOCKS.into_iter().filter(is_kept));
+        traits.has_autoincrement |= tokens.iter().any(|it| it == "autoincrement");
+        traits.has_virtual_tables |= kind == "virtual";
+    }
+    Ok(traits)
+}
+
+/// Names everything with which replicas would differ, stop, or reject commands for ever.
+pub(crate) fn problems(db: &Connection) -> Result<Vec<String>> {
+    let reserved = "SELECT name FROM sqlite_schema WHERE lower(name) GLOB '_raft*'
+        AND NOT (type = 'trigger' AND name GLOB '_raft_guard *')";
+    let is_node = state::exists(db)?;
+    let mut all = Vec::new();
+    for name in schema::texts(db, reserved, [])? {
+        if !(is_node && state::TABLES.contains(&name.as_str())) {
+            all.push(format!("{name}: names that begin with _raft are reserved"));
+        }
+    }
+
+    let traits = traits(db)?;
+    for object in schema::objects(db)? {
+        let mut found = Vec::from_iter(of_text(&object, &traits).map(String::from));
+        found.extend(complaint(of_content(db, &object))?);
+        all.extend(found.iter().map(|problem| format!("{}: {problem}", object.name)));
+    }
+    if traits.has_autoincrement && has_exhausted_sequence(db)? {
+        all.push("sqlite_sequence: an AUTOINCREMENT has reached the highest rowid".into());
+    }
+    Ok(all)
+}
+
+pub(crate) fn has_exhausted_sequence(db: &Connection) -> Result<bool> {
+    db.prepare_cached("SELECT 1 FROM sqlite_sequence WHERE seq >= ?")?.exists([i64::MAX])
+}
+
+/// Turns an error that every member would have into a problem.
+pub(crate) fn complaint(found: Result<Option<&str>>) -> Result<Option<String>> {
+    match found {
+        Err(error) if deterministic_code(&error).is_some() => Ok(Some(error.to_string())),
+        found => Ok(found?.map(String::from)),
+    }
+}
+
+fn of_text(object: &Object, traits: &Traits) -> Option<&'static str> {
+    // Reads may use a view, and they may use the time zone.
+    if object.kind == "view" {
+        return None;
+    }
+    let tokens = tokens(&object.sql);
+    let is_deferred = |it: &[String]| it[0] != "not" && it[1..] == DEFERRED;
+    if tokens.windows(4).any(is_deferred) {
+        return Some("a deferred foreign key would be checked once for a whole batch of commands");
+    }
+
+    for clock in CLOCKS {
+        for arguments in groups(&tokens, clock) {
+            let has = |text: &str| arguments.iter().any(|it| it == text);
+            if has("'localtime'") || has("'utc'") {
+                return Some("'localtime' and 'utc' depend on each node's time zone");
+            }
+            if traits.indexed_clocks.contains(&clock) && (arguments.is_empty() || has("'now'")) {
+                return Some(
+                    "it passes 'now' to a function that an index or a generated column calls; \
+                     pass CURRENT_TIMESTAMP instead",
+                );
+            }
+        }
+    }
+    None
+}
+
+const DEFERRED: [&str; 3] = ["deferrable", "initially", "deferred"];
+
+fn of_content(db: &Connection, object: &Object) -> Result<Option<&'static str>> {
+    let name = quote(&object.name);
+    if object.kind == "virtual" {
+        db.prepare(&format!("SELECT * FROM {name}"))?;
+    }
+    if object.kind != "table" {
+        return Ok(None);
+    }
+
+    // Loading an image computes them, also for rows that are older than such a column.
+    let table = schema::table(db, &object.name)?;
+    for column in &table.generated {
+        schema::number(db, &format!("SELECT count({column}) FROM {name}"))?;
+    }
+    Ok(match table.key {
+        Key::Hidden => Some("its columns rowid, _rowid_ and oid hide the rowid"),
+        Key::RowId(id) => {
+            let mut last = db.prepare(&format!("SELECT 1 FROM {name} WHERE {id} = ?"))?;
+            last.exists([i64::MAX])?.then_some("it has the highest rowid")
+        }
+        Key::Index(_) => None,
+    })
+}

@@ -1,0 +1,112 @@
+//! The trait that a service implements, and the entries of its log.
+
+use std::fmt;
+
+use raft_core::Context;
+use rusqlite::{Connection, Transaction};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// A service whose state is an SQLite database.
+pub trait SqliteMachine: 'static {
+    /// Command that callers propose. Make it an enum, because a later release can only append
+    /// variants.
+    type Command: Serialize + DeserializeOwned + Send + Sync + 'static;
+
+    /// Reply that the proposer of a command receives. The same holds for it.
+    type Reply: Serialize + DeserializeOwned + Send + Sync + 'static;
+
+    /// The SQL of the [migrations](crate#migrations), numbered from 1. There is at least one, and a
+    /// release only appends to them. Their count is the version of the build.
+    const MIGRATIONS: &'static [&'static str];
+
+    /// Digests of refused edits of the types to override, as
+    /// [`StateMachine::ACCEPTED_CHANGES`](raft_core::StateMachine::ACCEPTED_CHANGES).
+    const ACCEPTED_CHANGES: &'static [&'static str] = &[];
+
+    /// Applies a command. An error undoes it, and becomes a [rejection](crate::Rejected). One of
+    /// the disk stops the node instead, so **return every error that you do not expect**.
+    fn apply(
+        db: &Transaction<'_>,
+        command: Self::Command,
+        context: &Context,
+    ) -> rusqlite::Result<Self::Reply>;
+
+    /// Returns the number of the migration that a command needs, which `apply` finds in
+    /// [`Context::version`]. The default is the last one, so that an upgraded member takes no
+    /// commands until all voters are upgraded.
+    fn version_of(_command: &Self::Command) -> u32 {
+        Self::MIGRATIONS.len() as u32
+    }
+
+    /// Prepares each connection that this crate opens: add your functions, collations and modules
+    /// here. They must give the same results on every member. Foreign keys are already on. Do not
+    /// change the database.
+    fn connect(_db: &mut Connection) -> rusqlite::Result<()> {
+        Ok(())
+    }
+}
+
+pub(crate) type Seed = [u8; 32];
+
+/// What is proposed for a command `C`. Create it with `into`, or with [`seeded`](Input::seeded).
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Input<C>(pub(crate) Kind<C>);
+
+// Logs and backups contain this layout, so only append variants.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum Kind<C> {
+    Command(C),
+    Seeded(Seed, C),
+    Migration(Migration),
+}
+
+/// It carries its SQL, so that all members and all replays run the same, whatever their builds.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Migration {
+    pub(crate) number: u32,
+    /// Whether the proposer knows no later one.
+    pub(crate) is_last: bool,
+    pub(crate) seed: Seed,
+    pub(crate) sql: String,
+}
+
+impl<C> Input<C> {
+    /// Adds 32 random bytes, so that the command may call `random` and `randomblob`, also in
+    /// defaults and triggers. Their values are the same on every member. They are fit for tokens,
+    /// except against someone who can read the log or a backup.
+    ///
+    /// # Panics
+    /// If the operating system gives no random bytes.
+    pub fn seeded(command: C) -> Input<C> {
+        Input(Kind::Seeded(new_seed(), command))
+    }
+
+    /// Returns the command, or `None` for a migration, which a subscription also delivers.
+    pub fn command(&self) -> Option<&C> {
+        match &self.0 {
+            Kind::Command(command) | Kind::Seeded(_, command) => Some(command),
+            Kind::Migration(_) => None,
+        }
+    }
+}
+
+impl<C> From<C> for Input<C> {
+    fn from(command: C) -> Input<C> {
+        Input(Kind::Command(command))
+    }
+}
+
+/// Leaves out the seed, which is a secret.
+impl<C: fmt::Debug> fmt::Debug for Input<C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Input").field(&self.command()).finish()
+    }
+}
+
+pub(crate) fn new_seed() -> Seed {
+    let mut seed = Seed::default();
+    getrandom::fill(&mut seed).expect("the operating system gives random bytes");
+    seed
+}

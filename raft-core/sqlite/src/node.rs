@@ -1,0 +1,219 @@
+//! The handle of a running member.
+
+use std::fmt;
+use std::ops::Deref;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_core::command::{Handle, KeyedAnswer, KeyedRequest, Protocol as _};
+use raft_core::error::{MachineError, StartError};
+use raft_core::{Answer, Node, NodeBuilder, Position, ReadLevel};
+use rusqlite::Connection;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::error::{Error, Rejected, UNREPLICATED};
+use crate::machine::{Input, SqliteMachine};
+use crate::pool::Pool;
+use crate::store::{Progress, Store};
+
+/// Longest wait of a follower for its own rejection of a command, which only adds the text.
+const TEXT_WAIT: Duration = Duration::from_secs(1);
+
+/// Handle of a running member, from [`Store::start`]. Cheap to clone. The node halts when the last
+/// handle is dropped.
+///
+/// It dereferences to a [`Handle`], which has sessions, batches, subscriptions and the [`Node`].
+/// Its calls take an [`Input`], and do not wait for migrations.
+pub struct SqliteNode<M> {
+    handle: Handle<Store<M>>,
+    progress: watch::Receiver<Progress>,
+    pool: Arc<Pool>,
+}
+
+impl<M: SqliteMachine> Store<M> {
+    /// Opens or creates the database at `path`, and starts the node like [`NodeBuilder::start`].
+    /// Keep the file outside the data directory, and on a local disk. Also fails like
+    /// [`open`](Store::open).
+    pub async fn start(
+        builder: NodeBuilder,
+        path: impl AsRef<Path>,
+    ) -> Result<SqliteNode<M>, StartError> {
+        let path = path.as_ref().to_owned();
+        let opening = tokio::task::spawn_blocking(move || {
+            // On a full disk, this releases the room that SQLite needs to open the file.
+            builder.prepare()?;
+            match Store::<M>::open(path) {
+                Ok(store) => Ok((builder, store)),
+                Err(Error::Unreplicated) => Err(StartError::ForeignStore(UNREPLICATED)),
+                Err(error) => Err(MachineError::new(error).into()),
+            }
+        });
+        let (builder, store) = opening.await.map_err(MachineError::new)??;
+
+        let (progress, pool) = (store.progress.subscribe(), Pool::new(store.file.clone()).into());
+        let node = Box::pin(builder.reads_through_node(true).start_on_disk(store)).await?;
+        Ok(SqliteNode { handle: Handle::new(node), progress, pool })
+    }
+}
+
+impl<M: SqliteMachine> SqliteNode<M> {
+    /// Proposes a command that does no harm twice, like [`Handle::propose`]. It first waits for the
+    /// migration that the command [needs](SqliteMachine::version_of).
+    pub async fn propose(
+        &self,
+        command: impl Into<Input<M::Command>>,
+        timeout: Duration,
+    ) -> Result<Answer<M::Reply>, Error> {
+        let input = command.into();
+        let left = self.wait_for_migration(&input, timeout).await?;
+        let Answer { position, value } = self.handle.propose(&input, left).await?;
+        Ok(Answer { position, value: self.explained(position, value).await? })
+    }
+
+    /// Proposes a command that is applied once for its key, like [`Handle::propose_request`].
+    /// Otherwise it works like [`propose`](SqliteNode::propose).
+    pub async fn propose_request(
+        &self,
+        request: KeyedRequest,
+        command: impl Into<Input<M::Command>>,
+        timeout: Duration,
+    ) -> Result<KeyedAnswer<M::Reply>, Error> {
+        let input = command.into();
+        let left = self.wait_for_migration(&input, timeout).await?;
+        let KeyedAnswer { position, value, replayed, .. } =
+            self.handle.propose_request(request, &input, left).await?;
+        let value = self.explained(position, value).await?;
+        Ok(KeyedAnswer::new(Answer { position, value }, replayed))
+    }
+
+    /// Reads linearizably, on any member; otherwise like [`read_at`](SqliteNode::read_at).
+    pub async fn read<T: Send + 'static>(
+        &self,
+        timeout: Duration,
+        look: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<Answer<T>, Error> {
+        self.read_at(ReadLevel::Linearizable, timeout, look).await
+    }
+
+    /// Runs `look` on a blocking thread, once the service has its tables and the database is as
+    /// recent as `level` requires. `ReadLevel::AtLeast(Position::default())` asks no other member.
+    ///
+    /// `look` sees one position, cannot write, and delays no command. Its panic reaches the caller.
+    /// At most 16 reads run at a time. `timeout` includes the wait for a turn, but not `look`.
+    pub async fn read_at<T: Send + 'static>(
+        &self,
+        level: ReadLevel,
+        timeout: Duration,
+        look: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<Answer<T>, Error> {
+        let began = Instant::now();
+        let left = || timeout.saturating_sub(began.elapsed());
+        let at_least = self.node().wait_for_read(level, timeout).await?;
+        if !self.wait(left(), has_tables::<M>).await {
+            return Err(Error::NotMigrated(self.pending_migration()));
+        }
+
+        let commits = self.progress.borrow().state.commits;
+        let answer = Arc::clone(&self.pool).read(commits, left(), look).await?;
+        Ok(Answer { position: answer.position.max(at_least), ..answer })
+    }
+
+    /// Works like [`Node::readiness`], and also fails until a new or imported service has had all
+    /// its migrations. Later ones do not count, or a rolling upgrade could never go on.
+    pub fn readiness(&self) -> Result<(), String> {
+        let mut reasons = self.node().readiness().reasons();
+        if !has_tables::<M>(&self.progress.borrow()) {
+            reasons.push("tables: the service has not had all its migrations".into());
+            reasons.extend(self.progress.borrow().failure.clone());
+        }
+        if reasons.is_empty() { Ok(()) } else { Err(format!("not ready ({})", reasons.join("; "))) }
+    }
+
+    /// Returns the number of the last migration that this member has applied. During a rolling
+    /// upgrade, ask it before a read that needs a new table or column.
+    #[must_use]
+    pub fn migrations(&self) -> u32 {
+        self.progress.borrow().state.migrated.number
+    }
+
+    /// What this member has applied precedes the command in the log. Returns the time that is left.
+    async fn wait_for_migration(
+        &self,
+        input: &Input<M::Command>,
+        timeout: Duration,
+    ) -> Result<Duration, Error> {
+        let (began, needed) = (Instant::now(), Store::<M>::command_version(input));
+        if !self.wait(timeout, |it| it.state.migrated.number >= needed).await {
+            return Err(Error::NotMigrated(self.pending_migration()));
+        }
+        Ok(timeout.saturating_sub(began.elapsed()))
+    }
+
+    /// Returns whether the condition holds in time, and before the node stops.
+    async fn wait(&self, timeout: Duration, holds: impl Fn(&Progress) -> bool) -> bool {
+        if holds(&self.progress.borrow()) {
+            return true;
+        }
+        let mut progress = self.progress.clone();
+        matches!(tokio::time::timeout(timeout, progress.wait_for(holds)).await, Ok(Ok(_)))
+    }
+
+    fn pending_migration(&self) -> String {
+        let failure = self.progress.borrow().failure.clone();
+        failure.unwrap_or_else(|| {
+            let (next, readiness) = (self.migrations() + 1, self.node().readiness());
+            format!(
+                "migration {next} has not been applied yet; it needs a leader, and a build that \
+                 has it on every voter. This node is {readiness}"
+            )
+        })
+    }
+
+    async fn explained(
+        &self,
+        position: Position,
+        reply: Result<M::Reply, Rejected>,
+    ) -> Result<M::Reply, Error> {
+        let reason = match reply {
+            Ok(reply) => return Ok(reply),
+            Err(reason) => reason,
+        };
+        self.wait(TEXT_WAIT, |it| it.state.position >= position).await;
+        let text = self.progress.borrow().texts.get(&position).cloned();
+        Err(Error::Rejected { reason, text })
+    }
+}
+
+fn has_tables<M: SqliteMachine>(progress: &Progress) -> bool {
+    let migrated = progress.state.migrated;
+    migrated.has_tables || migrated.number as usize == M::MIGRATIONS.len()
+}
+
+impl<M> Deref for SqliteNode<M> {
+    type Target = Handle<Store<M>>;
+
+    fn deref(&self) -> &Handle<Store<M>> {
+        &self.handle
+    }
+}
+
+impl<M> AsRef<Node> for SqliteNode<M> {
+    fn as_ref(&self) -> &Node {
+        self.handle.as_ref()
+    }
+}
+
+impl<M> Clone for SqliteNode<M> {
+    fn clone(&self) -> SqliteNode<M> {
+        let SqliteNode { handle, progress, pool } = self;
+        SqliteNode { handle: handle.clone(), progress: progress.clone(), pool: Arc::clone(pool) }
+    }
+}
+
+impl<M> fmt::Debug for SqliteNode<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("SqliteNode").field(self.as_ref()).finish()
+    }
+}

@@ -1,0 +1,130 @@
+//! The service's objects in a database, and the triggers that keep other connections from writing.
+
+use rusqlite::{Connection, Params, Result, Row};
+
+/// A function that only the applying connection has. Others see its name in their error.
+pub(crate) const WRITE_GUARD: &str = "only_raft_may_write";
+
+/// The kinds of objects, in an order in which they can be created.
+const KINDS: &str = "table index virtual view trigger";
+
+pub(crate) struct Object {
+    /// One of [`KINDS`]. The tables behind a virtual one are ordinary tables.
+    pub(crate) kind: String,
+    pub(crate) name: String,
+    pub(crate) sql: String,
+}
+
+/// The columns of an ordinary table.
+pub(crate) struct Table {
+    /// Quoted names of the columns that are not generated.
+    pub(crate) stored: Vec<String>,
+    /// Quoted names of the others.
+    pub(crate) generated: Vec<String>,
+    pub(crate) key: Key,
+}
+
+/// What orders the rows of a table.
+pub(crate) enum Key {
+    /// The rowid, by a name that no column has.
+    RowId(&'static str),
+    /// The index of the primary key, in a table without rowid.
+    Index(String),
+    /// Columns have all three names of the rowid.
+    Hidden,
+}
+
+pub(crate) fn rows<T>(db: &Connection, sql: &str, params: impl Params) -> Result<Vec<T>>
+where
+    T: for<'a> TryFrom<&'a Row<'a>, Error = rusqlite::Error>,
+{
+    db.prepare(sql)?.query_map(params, |row| row.try_into())?.collect()
+}
+
+pub(crate) fn texts(db: &Connection, sql: &str, params: impl Params) -> Result<Vec<String>> {
+    db.prepare(sql)?.query_map(params, |row| row.get(0))?.collect()
+}
+
+pub(crate) fn number(db: &Connection, sql: &str) -> Result<i64> {
+    db.prepare_cached(sql)?.query_row([], |row| row.get(0))
+}
+
+pub(crate) fn quote(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+/// Lists the service's objects. Within a kind, they keep the order of their creation, which
+/// decides how triggers fire, and which of two equally good indexes a query uses.
+pub(crate) fn objects(db: &Connection) -> Result<Vec<Object>> {
+    let all = "SELECT iif(type = 'table' AND NOT ifnull(rootpage, 0), 'virtual', type) AS kind,
+        name, sql FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB '_raft*'
+        ORDER BY instr(?, kind), rowid";
+    let object = |(kind, name, sql)| Object { kind, name, sql };
+    Ok(rows(db, all, [KINDS])?.into_iter().map(object).collect())
+}
+
+pub(crate) fn table(db: &Connection, name: &str) -> Result<Table> {
+    let columns = "SELECT name, hidden > 0 FROM pragma_table_xinfo(?)";
+    let columns: Vec<(String, bool)> = rows(db, columns, [name])?;
+    let named = |is_generated: bool| {
+        Vec::from_iter(columns.iter().filter(|it| it.1 == is_generated).map(|it| quote(&it.0)))
+    };
+
+    let index = "SELECT i.name FROM pragma_table_list(?1) t, pragma_index_list(?1) i
+        WHERE t.wr AND i.origin = 'pk'";
+    let is_free = |id: &&str| !columns.iter().any(|it| it.0.eq_ignore_ascii_case(id));
+    let key = match texts(db, index, [name])?.pop() {
+        Some(index) => Key::Index(index),
+        None => {
+            ["rowid", "_rowid_", "oid"].into_iter().find(is_free).map_or(Key::Hidden, Key::RowId)
+        }
+    };
+    Ok(Table { stored: named(false), generated: named(true), key })
+}
+
+pub(crate) fn has_table(db: &Connection, name: &str) -> Result<bool> {
+    db.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?")?.exists([name])
+}
+
+/// Creates `sqlite_sequence`, which SQLite neither creates on request nor ever drops.
+pub(crate) fn create_sequences(db: &Connection) -> Result<()> {
+    db.execute_batch(
+        "CREATE TABLE _raft_new (id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE _raft_new",
+    )
+}
+
+/// Gives each table triggers that do nothing, and that no other connection can compile. The tables
+/// behind a virtual one get none: they would make its module reenter itself while it writes.
+pub(crate) fn lock(db: &Connection) -> Result<()> {
+    let tables = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table'
+        AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_raft*' ORDER BY name";
+    for table in texts(db, tables, [])? {
+        for verb in ["INSERT", "UPDATE", "DELETE"] {
+            let (name, table) = (quote(&format!("_raft_guard {verb} {table}")), quote(&table));
+            db.execute_batch(&format!(
+                "CREATE TRIGGER {name} AFTER {verb} ON {table} WHEN 0 \
+                 BEGIN SELECT {WRITE_GUARD}(); END"
+            ))?;
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn unlock(db: &Connection) -> Result<()> {
+    let ours =
+        "SELECT name FROM sqlite_schema WHERE type = 'trigger' AND name GLOB '_raft_guard *'";
+    let drop = |name: &String| db.execute_batch(&format!("DROP TRIGGER {}", quote(name)));
+    texts(db, ours, [])?.iter().try_for_each(drop)
+}
+
+/// Drops all objects of the service. Foreign keys must be off.
+pub(crate) fn clear(db: &Connection) -> Result<()> {
+    // A virtual table takes the tables behind it along.
+    for Object { kind, name, .. } in objects(db)?.iter().rev() {
+        let kind = if kind == "virtual" { "table" } else { kind };
+        db.execute_batch(&format!("DROP {kind} IF EXISTS {}", quote(name)))?;
+    }
+    db.execute_batch(
+        "DELETE FROM sqlite_sequence; PRAGMA user_version = 0; PRAGMA application_id = 0",
+    )
+}

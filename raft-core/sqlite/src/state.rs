@@ -1,0 +1,139 @@
+//! The crate's own tables in a node's database. No image contains them.
+
+use raft_core::Position;
+use raft_core::state_machine::Records;
+use rusqlite::{Connection, Result};
+
+use crate::error::Error;
+use crate::schema;
+
+pub(crate) const TABLES: [&str; 4] = ["_raft_records", "_raft_state", "_raft_schema", "_raft_zero"];
+
+const CREATE: &str = "
+    CREATE TABLE _raft_records (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID;
+    CREATE TABLE _raft_state (commits, term, position, migrations, has_tables);
+    CREATE TABLE _raft_schema (name, sql);
+    CREATE TABLE _raft_zero (id INTEGER PRIMARY KEY);
+    INSERT INTO _raft_state VALUES (0, 0, 0, 0, 0);
+    INSERT INTO _raft_zero VALUES (0)";
+
+/// Sets what `last_insert_rowid` and `changes` return. It rewrites equal bytes, and so no page.
+pub(crate) const RESET_COUNTERS: &str = "REPLACE INTO _raft_zero VALUES (0)";
+
+/// The schema, including our triggers, and without what `ANALYZE` and `VACUUM` change.
+const SCHEMA: &str = "SELECT name, sql FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*'";
+
+/// How far the migrations have come. This part is replicated.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Migrated {
+    /// Number of the last applied migration.
+    pub(crate) number: u32,
+    /// Whether the database has ever had all migrations of a build. This tells a new or imported
+    /// service, which is not ready yet, from one that is being upgraded.
+    pub(crate) has_tables: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct State {
+    /// Number of transactions that this file has had. It shows when the file is set back.
+    pub(crate) commits: i64,
+    /// Position of the last command or snapshot.
+    pub(crate) position: Position,
+    pub(crate) migrated: Migrated,
+}
+
+impl Migrated {
+    /// Fails if a build with so many migrations does not know this schema.
+    pub(crate) fn check(self, known: usize) -> Result<(), Error> {
+        if self.number as usize <= known {
+            return Ok(());
+        }
+        Err(Error::File(format!(
+            "the database has had {} migrations, but this build has only {known}; start it with a \
+             newer program",
+            self.number
+        )))
+    }
+}
+
+impl State {
+    pub(crate) fn read(db: &Connection) -> Result<State> {
+        db.prepare_cached("SELECT * FROM _raft_state")?.query_row([], |row| {
+            let unsigned = |column: usize| row.get(column).map(i64::cast_unsigned);
+            Ok(State {
+                commits: row.get(0)?,
+                position: Position { term: unsigned(1)?, index: unsigned(2)? },
+                migrated: Migrated { number: row.get(3)?, has_tables: row.get(4)? },
+            })
+        })
+    }
+
+    /// Stores the state and the engine's records, in the transaction of the service's rows.
+    pub(crate) fn write(&self, db: &Connection, records: &Records) -> Result<()> {
+        let mut put = db.prepare_cached("REPLACE INTO _raft_records VALUES (?, ?)")?;
+        let mut remove = db.prepare_cached("DELETE FROM _raft_records WHERE key = ?")?;
+        for (key, value) in records {
+            match value {
+                Some(value) => put.execute((key, value))?,
+                None => remove.execute([key])?,
+            };
+        }
+
+        let update = "UPDATE _raft_state
+            SET commits = ?, term = ?, position = ?, migrations = ?, has_tables = ?";
+        let (term, index) = (self.position.term.cast_signed(), self.position.index.cast_signed());
+        let row = (self.commits, term, index, self.migrated.number, self.migrated.has_tables);
+        db.prepare_cached(update)?.execute(row).map(drop)
+    }
+
+    /// Fails unless the database is still in this state.
+    pub(crate) fn check(&self, db: &Connection) -> Result<(), Error> {
+        if State::read(db)? == *self { Ok(()) } else { Err(replaced()) }
+    }
+}
+
+pub(crate) fn replaced() -> Error {
+    let why = "another program has replaced the content of the database; restart the node, which \
+               then applies what is missing";
+    Error::File(why.into())
+}
+
+/// Returns whether a node has written this database.
+pub(crate) fn exists(db: &Connection) -> Result<bool> {
+    schema::has_table(db, "_raft_state")
+}
+
+pub(crate) fn create(db: &Connection) -> Result<()> {
+    db.execute_batch(CREATE)?;
+    schema::create_sequences(db)?;
+    record_schema(db)
+}
+
+pub(crate) fn records(db: &Connection) -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
+    schema::rows(db, "SELECT key, value FROM _raft_records ORDER BY key", [])
+}
+
+pub(crate) fn remove_records(db: &Connection) -> Result<()> {
+    db.execute_batch("DELETE FROM _raft_records")
+}
+
+pub(crate) fn record_schema(db: &Connection) -> Result<()> {
+    db.execute_batch(&format!("DELETE FROM _raft_schema; INSERT INTO _raft_schema {SCHEMA}"))
+}
+
+/// Fails unless the schema is the recorded one. A rebuild would mend that too, but it would delete
+/// a table that exists nowhere else.
+pub(crate) fn check_schema(db: &Connection) -> Result<(), Error> {
+    let changed = format!(
+        "SELECT name FROM ({SCHEMA} EXCEPT SELECT * FROM _raft_schema)
+         UNION SELECT name FROM (SELECT * FROM _raft_schema EXCEPT {SCHEMA})"
+    );
+    let changed = schema::texts(db, &changed, [])?;
+    if changed.is_empty() {
+        return Ok(());
+    }
+    Err(Error::File(format!(
+        "something other than a migration has changed the schema, at {changed:?}. Undo that, or \
+         move the file away with its -wal and -shm files, and the node rebuilds it at its start"
+    )))
+}

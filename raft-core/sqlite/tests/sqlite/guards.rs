@@ -1,0 +1,219 @@
+//! What a command may do, and that no value of a caller stops a node.
+
+use raft_core_sqlite::Rejected::{self, *};
+use rusqlite::ffi;
+
+use crate::script::{Command, Member, Outcome, Step, careless, migration, query, sql};
+
+const HIGHEST: i64 = i64::MAX;
+
+fn done() -> Outcome {
+    Ok(String::new())
+}
+
+/// Applies the steps in one batch and one by one, and expects the same of both.
+#[track_caller]
+fn check(schema: &str, cases: &[(Step, Outcome)]) -> Member {
+    let (steps, expected): (Vec<_>, Vec<_>) = cases.iter().cloned().unzip();
+    let mut together = Member::new();
+    let outcomes = together.batch(&[&[migration(1, schema)], &steps[..]].concat());
+    assert_eq!(outcomes[0], Err(Migrated));
+    assert_eq!(outcomes[1..], expected);
+
+    let mut alone = Member::with(schema);
+    assert_eq!(Vec::from_iter(steps.into_iter().map(|step| alone.step(step))), expected);
+    assert!(together.image() == alone.image());
+    assert_eq!(query(&alone.outside(), "PRAGMA integrity_check").unwrap(), "ok");
+    alone
+}
+
+#[test]
+fn a_violation_undoes_its_whole_command_and_no_other() {
+    let schema =
+        "CREATE TABLE p (id INTEGER PRIMARY KEY, name UNIQUE NOT NULL CHECK (name <> 'x'));
+        CREATE TABLE c (p REFERENCES p); CREATE VIRTUAL TABLE f USING fts5(t, content = '');
+        CREATE TRIGGER no BEFORE INSERT ON c WHEN new.p = 9 BEGIN SELECT RAISE(FAIL, 'no'); END";
+    let failing = |statement: &str, code| {
+        (sql(&format!("INSERT INTO p (name) VALUES ('undone'); {statement}")), Err(Sqlite(code)))
+    };
+    let cases = [
+        (sql("INSERT INTO p (name) VALUES ('first')"), done()),
+        failing("INSERT INTO p (name) VALUES ('first')", ffi::SQLITE_CONSTRAINT_UNIQUE),
+        failing("INSERT INTO p (name) VALUES (NULL)", ffi::SQLITE_CONSTRAINT_NOTNULL),
+        failing("INSERT INTO p (name) VALUES ('x')", ffi::SQLITE_CONSTRAINT_CHECK),
+        failing("INSERT INTO p VALUES ('text', 'y')", ffi::SQLITE_MISMATCH),
+        failing("INSERT INTO c VALUES (5)", ffi::SQLITE_CONSTRAINT_FOREIGNKEY),
+        failing("INSERT INTO c VALUES (9)", ffi::SQLITE_CONSTRAINT_TRIGGER),
+        failing("INSERT INTO c VALUES (zeroblob(2000000000))", ffi::SQLITE_TOOBIG),
+        failing("INSERT INTO c VALUES (json('{'))", ffi::SQLITE_ERROR),
+        failing("INSERT INTO c VALUES (abs(-9223372036854775808))", ffi::SQLITE_ERROR),
+        failing("INSERT INTO c VALUES (twice('text'))", ffi::SQLITE_ERROR),
+        failing("INSERT INTO c SELECT rowid FROM f('\"')", ffi::SQLITE_ERROR),
+        failing("INSERT INTO f (f, rowid, t) VALUES ('delete', 7, 'a')", ffi::SQLITE_CORRUPT_VTAB),
+        failing("INSERT INTO nowhere VALUES (1)", ffi::SQLITE_ERROR),
+        (sql("INSERT INTO p (name) VALUES ('last')"), done()),
+        (sql("SELECT * FROM p ORDER BY id"), Ok("1|first,2|last".into())),
+    ];
+    check(schema, &cases);
+}
+
+#[test]
+fn a_rollback_clause_rejects_only_its_command_even_if_apply_goes_on() {
+    let schema = "CREATE TABLE t (n UNIQUE ON CONFLICT ROLLBACK);
+        CREATE TRIGGER no BEFORE INSERT ON t WHEN new.n = 3 BEGIN SELECT RAISE(ROLLBACK, 'no'); END";
+    let (again, other) = ("INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (8)");
+    let cases = [
+        (sql(again), done()),
+        (sql(again), Err(RolledBack)),
+        (sql("INSERT INTO t VALUES (3)"), Err(RolledBack)),
+        (careless(&[again]), Err(RolledBack)),
+        (careless(&[again, other]), Err(RolledBack)),
+        (careless(&[again, "SAVEPOINT own", other]), Err(RolledBack)),
+        (careless(&[again, "SAVEPOINT own", other, "RELEASE own"]), Err(RolledBack)),
+        (sql("SAVEPOINT own; INSERT INTO t VALUES (2)"), done()),
+        (sql("SELECT n FROM t ORDER BY n"), Ok("1,2".into())),
+    ];
+    check(schema, &cases);
+}
+
+#[test]
+fn no_id_exhausts_a_table() {
+    let schema = "CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT, name UNIQUE);
+        CREATE TABLE r (id INTEGER PRIMARY KEY); CREATE VIRTUAL TABLE f USING fts5(t)";
+    let ignored = format!("INSERT OR IGNORE INTO a VALUES ({HIGHEST}, 'one')");
+    let refused = |text: String| (sql(&text), Err(HighestRowId));
+    let cases = [
+        (sql("INSERT INTO a (name) VALUES ('one'); INSERT INTO r VALUES (1)"), done()),
+        refused(format!("INSERT INTO r VALUES ({HIGHEST})")),
+        refused(format!("UPDATE r SET id = {HIGHEST}")),
+        refused(format!("INSERT INTO f (rowid, t) VALUES ({HIGHEST}, 'a')")),
+        refused(format!("INSERT INTO a VALUES ({HIGHEST}, 'two'), (NULL, 'three')")),
+        refused(ignored.clone()),
+        refused(format!("{ignored}, (NULL, 'two')")),
+        refused(format!("{ignored}; INSERT INTO a (name) VALUES ('two')")),
+        (sql("INSERT INTO a (name) VALUES ('two')"), done()),
+        (sql("SELECT * FROM a ORDER BY id"), Ok("1|one,2|two".into())),
+    ];
+    check(schema, &cases);
+}
+
+#[test]
+fn now_is_log_time_also_in_defaults_and_triggers() {
+    let schema = "CREATE TABLE t (a DEFAULT CURRENT_TIMESTAMP, b DEFAULT (unixepoch()), c);
+        CREATE TRIGGER stamp AFTER INSERT ON t BEGIN UPDATE t SET c = time('now', '+1 hour'); END";
+    let is = |text: &str, rows: &str| (sql(text), Ok(rows.to_owned()));
+    let cases = [
+        (sql("INSERT INTO t DEFAULT VALUES"), done()),
+        is("SELECT * FROM t", "2001-09-11 01:46:40|1000172800|02:46:40"),
+        is("SELECT CURRENT_DATE, CURRENT_TIME, strftime('%f')", "2001-09-13|01:46:40|40.123"),
+        is(
+            "SELECT date('NOW'), date(x'6e6f77'), date('now' || char(0) || 'x')",
+            &["2001-09-14"; 3].join("|"),
+        ),
+        is("SELECT datetime('subsec'), date('now', 'unixepoch')", "2001-09-15 01:46:40.123|NULL"),
+        is(
+            "SELECT date(timediff('now', '2001-09-15')) IS NULL, julianday() - 2452168 > 0.57",
+            "1|1",
+        ),
+        is(
+            "SELECT date('2020-02-28', '+2 days'), date('never'), strftime()",
+            "2020-03-01|NULL|NULL",
+        ),
+        (sql("SELECT datetime(0, 'localtime')"), Err(LocalTime)),
+        (careless(&["SELECT datetime('2020-01-01', 'UTC')"]), Err(LocalTime)),
+    ];
+    check(schema, &cases);
+}
+
+#[test]
+fn now_reaches_no_index_and_no_generated_column() {
+    let schema = "CREATE TABLE t (at DEFAULT (datetime('now')), day AS (julianday(at)) STORED);
+        CREATE INDEX by_day ON t (date(at)); CREATE TABLE u (at); INSERT INTO u VALUES ('now')";
+    let cases = [
+        (sql("INSERT INTO t DEFAULT VALUES"), done()),
+        (sql("INSERT INTO t VALUES ('now')"), Err(IndexedTime)),
+        (sql("SELECT date(CURRENT_TIMESTAMP), time('now')"), Ok("2001-09-13|01:46:40".into())),
+        (migration(2, "CREATE INDEX late ON u (unixepoch(at))"), Err(IndexedTime)),
+        (migration(2, "ALTER TABLE u ADD late AS (unixepoch(at))"), Err(IndexedTime)),
+        (sql("SELECT unixepoch('now') > 0"), Ok("1".into())),
+        (sql("DELETE FROM t WHERE date(at) = '2001-09-11'"), done()),
+        (sql("SELECT count(*) FROM t"), Ok("0".into())),
+    ];
+    check(schema, &cases);
+}
+
+#[test]
+fn random_values_need_a_seed_and_then_follow_from_it() {
+    let schema = "CREATE TABLE t (token DEFAULT (randomblob(40)))";
+    let insert = "INSERT INTO t DEFAULT VALUES";
+    let seeded = |byte: u8, text: &str| Step::Seeded([byte; 32], Command::Sql(text.into()));
+    let cases = [
+        (sql(insert), Err(Unseeded)),
+        (careless(&["SELECT random()"]), Err(Unseeded)),
+        (seeded(1, insert), done()),
+        (seeded(1, insert), done()),
+        (seeded(1, "SELECT randomblob(1e9 | 0)"), Err(Sqlite(ffi::SQLITE_TOOBIG))),
+        (seeded(1, "SELECT random() <> random(), length(randomblob(-1))"), Ok("1|1".into())),
+        (sql("SELECT count(DISTINCT token), min(length(token)) FROM t"), Ok("2|40".into())),
+    ];
+    check(schema, &cases);
+
+    // Logs are replayed by later releases. This is SHA-256 of seed, term 1, index 2 and a zero.
+    let drawn = |byte| Member::with("").step(seeded(byte, "SELECT randomblob(8)")).unwrap();
+    assert_eq!(drawn(1), "x64d331908d55f262");
+    assert_ne!(drawn(2), drawn(1));
+}
+
+#[test]
+fn what_could_differ_between_nodes_is_forbidden() {
+    let forbidden = [
+        "COMMIT",
+        "ROLLBACK",
+        "RELEASE _RAFT",
+        "ATTACH ':memory:' AS other",
+        "ANALYZE",
+        "CREATE TABLE u (n)",
+        "DROP TABLE t",
+        "CREATE TEMP TABLE u (n)",
+        "PRAGMA defer_foreign_keys = ON",
+        "PRAGMA user_version = 3",
+        "SELECT * FROM pragma_page_count",
+        "SELECT count(*) FROM dbstat",
+        "SELECT count(*) FROM _raft_records",
+        "DELETE FROM _raft_state",
+        "SELECT sqlite_version()",
+        "INSERT INTO t DEFAULT VALUES",
+    ];
+    let cases =
+        forbidden.map(|text| (careless(&["INSERT INTO t VALUES (1)", text]), Err(Forbidden)));
+    let mut member = check("CREATE TABLE t (n DEFAULT (total_changes()))", &cases);
+    assert_eq!(
+        member.ask("SELECT count(*) FROM t UNION ALL SELECT value FROM json_each('[5]')"),
+        "0,5"
+    );
+}
+
+#[test]
+fn a_command_sees_no_counter_of_an_earlier_one() {
+    let counters = (sql("SELECT last_insert_rowid(), changes()"), Ok("0|1".into()));
+    let insert = (sql("INSERT INTO t VALUES (1), (2); INSERT INTO f VALUES ('a'), ('b')"), done());
+    check("CREATE TABLE t (n); CREATE VIRTUAL TABLE f USING fts5(t)", &[insert, counters]);
+}
+
+#[test]
+fn the_reasons_keep_their_numbers() {
+    let all: [Rejected; 10] = [
+        Sqlite(1),
+        RolledBack,
+        Forbidden,
+        Unseeded,
+        LocalTime,
+        IndexedTime,
+        HighestRowId,
+        NotMigrated,
+        Unsupported,
+        Migrated,
+    ];
+    let encoded = all.map(|it| raft_core::command::codec::encode(&it).unwrap()).concat();
+    assert_eq!(encoded, [0, 2, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+}

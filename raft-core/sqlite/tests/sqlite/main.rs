@@ -1,0 +1,14 @@
+//! Tests of raft-core-sqlite, on real files.
+
+#![allow(clippy::unwrap_used, clippy::print_stdout)] // In tests, and in what they share.
+
+mod chinook;
+mod cluster;
+mod disk;
+mod guards;
+mod migrations;
+mod outside;
+mod plain;
+mod property;
+mod script;
+mod shop;

@@ -1,0 +1,107 @@
+//! Other programs on a node's file.
+
+use std::sync::mpsc;
+use std::thread;
+
+use raft_core::state_machine::OnDiskStateMachine as _;
+use raft_core_sqlite::Store;
+
+use crate::script::{Member, Script, assert_fails, query, sql};
+
+const SCHEMA: &str = "CREATE TABLE t (id INTEGER PRIMARY KEY, n); CREATE INDEX i ON t (twice(n));
+    CREATE TABLE w (k PRIMARY KEY) WITHOUT ROWID; INSERT INTO t VALUES (5, 1)";
+
+#[test]
+fn outside_writes_fail_also_after_a_restore() {
+    let (mut member, mut restored) = (Member::with(SCHEMA), Member::new());
+    restored.follow(&mut member);
+    for member in [member, restored] {
+        let writes =
+            ["INSERT INTO t VALUES (6, 1)", "UPDATE t SET n = 2", "DELETE FROM t", "DELETE FROM w"];
+        for write in writes {
+            assert_fails(member.outside().execute_batch(write), "only_raft_may_write");
+        }
+    }
+}
+
+#[test]
+fn readers_and_maintenance_do_no_harm() {
+    let mut member = Member::with(SCHEMA);
+    for maintenance in ["PRAGMA wal_checkpoint(TRUNCATE)", "ANALYZE", "VACUUM", "REINDEX"] {
+        let before = member.image();
+        query(&member.outside(), maintenance).unwrap();
+        assert!(member.image() == before, "{maintenance}");
+        member.ask("UPDATE t SET n = n + 1");
+        member = member.restart();
+    }
+
+    let reader = member.outside();
+    reader.execute_batch("BEGIN").unwrap();
+    assert_eq!(query(&reader, "SELECT n FROM t").unwrap(), "5");
+    member.ask("UPDATE t SET n = 6");
+    member.follow(&mut Member::with(SCHEMA));
+    assert_eq!(query(&reader, "SELECT n FROM t").unwrap(), "5");
+    reader.execute_batch("END").unwrap();
+    assert_eq!(query(&reader, "SELECT n FROM t").unwrap(), "1");
+}
+
+#[test]
+fn a_batch_waits_for_a_lock() {
+    let mut member = Member::with(SCHEMA);
+    let (other, (locked, has_locked)) = (member.outside(), mpsc::channel());
+    let holder = thread::spawn(move || {
+        for _ in 0..5 {
+            other.execute_batch("BEGIN IMMEDIATE").unwrap();
+            locked.send(()).unwrap();
+            // This is the lock's length. The test passes however long it turns out to be.
+            thread::sleep(std::time::Duration::from_millis(50));
+            other.execute_batch("ROLLBACK").unwrap();
+        }
+    });
+    for () in has_locked {
+        member.ask("UPDATE t SET n = n + 1");
+    }
+    holder.join().unwrap();
+    assert_eq!(member.ask("SELECT n FROM t"), "6");
+}
+
+#[test]
+fn a_changed_schema_stops_a_node_and_its_start_until_it_is_undone() {
+    let mut member = Member::with(SCHEMA);
+    let other = member.outside();
+    other.execute_batch("CREATE TABLE forgotten (n); INSERT INTO forgotten VALUES (7)").unwrap();
+    assert_fails(member.try_batch(&[sql("SELECT 1")]), "forgotten");
+    assert_fails(member.store.snapshot(), "forgotten");
+    assert_fails(Store::<Script>::open(&member.path), "forgotten");
+    assert_eq!(query(&other, "SELECT n FROM forgotten").unwrap(), "7");
+
+    other.execute_batch("DROP TABLE forgotten").unwrap();
+    let mut member = member.restart();
+    assert_eq!(member.ask("SELECT n FROM t"), "1");
+
+    other.execute_batch("DROP TRIGGER \"_raft_guard DELETE t\"; DELETE FROM t").unwrap();
+    assert_fails(Store::<Script>::open(&member.path), "_raft_guard DELETE t");
+}
+
+#[test]
+fn a_file_that_was_set_back_stops_a_node_and_tells_its_old_position() {
+    let mut member = Member::with(SCHEMA);
+    let (other, copy) = (member.outside(), member.beside("copy.db"));
+    other.execute("VACUUM INTO ?", [copy.to_str()]).unwrap();
+    member.ask("UPDATE t SET n = 2");
+    set_back(&other, &copy);
+
+    assert_fails(member.try_batch(&[sql("SELECT 1")]), "restart the node");
+    assert_fails(member.store.snapshot(), "restart the node");
+    assert_eq!(member.restart().store.records().unwrap(), [(b"index".to_vec(), b"1".to_vec())]);
+}
+
+/// Does to the crate's own tables what `.restore` of sqlite3 does to all.
+pub(crate) fn set_back(db: &rusqlite::Connection, copy: &std::path::Path) {
+    db.execute("ATTACH ? AS old", [copy.to_str()]).unwrap();
+    for table in ["_raft_state", "_raft_records"] {
+        let sql =
+            format!("DELETE FROM main.{table}; INSERT INTO main.{table} SELECT * FROM old.{table}");
+        db.execute_batch(&sql).unwrap();
+    }
+}

@@ -1,0 +1,180 @@
+//! Images, the import and the export.
+
+use std::fs;
+use std::path::Path;
+
+use raft_core::state_machine::OnDiskStateMachine as _;
+use raft_core_sqlite::{Error, Store};
+use rusqlite::Connection;
+use rusqlite::functions::FunctionFlags;
+
+use crate::script::{Member, Script, assert_fails, migration, query};
+
+/// Has one of everything that an image must keep.
+const RICH: &str = r#"
+    PRAGMA user_version = 3; PRAGMA application_id = 4;
+    CREATE TABLE p (id INTEGER PRIMARY KEY AUTOINCREMENT, name UNIQUE, next AS (id + 1));
+    CREATE TABLE "odd ""name" (k TEXT COLLATE NOCASE PRIMARY KEY, v) WITHOUT ROWID;
+    CREATE TABLE loose (rowid, v); CREATE INDEX own ON loose (twice(rowid));
+    CREATE VIRTUAL TABLE f USING fts5(t); CREATE VIRTUAL TABLE box USING rtree(id, a, b);
+    CREATE VIEW v AS SELECT name FROM p;
+    CREATE TRIGGER copy AFTER INSERT ON p BEGIN INSERT INTO f VALUES (new.name); END;
+    INSERT INTO p (name) VALUES ('one'), ('gone'); DELETE FROM p WHERE id = 2;
+    INSERT INTO "odd ""name" VALUES ('b', x''), ('A', CAST(x'ff00fe' AS TEXT));
+    INSERT INTO loose (_rowid_, rowid, v) VALUES (-4, 1, 1e999), (9, 2, NULL);
+    INSERT INTO box VALUES (1, 2, 3)"#;
+
+/// Returns the schema, and the rows of all tables in the order of their keys.
+pub(crate) fn content(path: &Path) -> Vec<String> {
+    let db = Connection::open(path).unwrap();
+    let ask = |sql: &str| query(&db, sql).unwrap();
+    let own = "name NOT GLOB '_raft*'";
+    let mut all = vec![
+        ask("SELECT * FROM pragma_user_version, pragma_application_id"),
+        ask(&format!("SELECT name, sql FROM sqlite_schema WHERE {own} ORDER BY name")),
+    ];
+
+    let tables = format!(
+        "SELECT name, wr FROM pragma_table_list WHERE {own} AND type IN ('table', 'shadow')
+         AND name NOT GLOB 'sqlite_*schema' ORDER BY name"
+    );
+    let mut tables = db.prepare(&tables).unwrap();
+    for table in tables.query_map([], |row| <(String, bool)>::try_from(row)).unwrap() {
+        let (name, lacks_rowid) = table.unwrap();
+        let (name, id) = (name.replace('"', "\"\""), if lacks_rowid { "" } else { "_rowid_," });
+        all.push(ask(&format!("SELECT {id} * FROM \"{name}\" ORDER BY 1, 2")));
+    }
+    all
+}
+
+fn plain(path: &Path, sql: &str) {
+    let mut db = Connection::open(path).unwrap();
+    <Script as raft_core_sqlite::SqliteMachine>::connect(&mut db).unwrap();
+    db.create_scalar_function("unknown", 1, FunctionFlags::SQLITE_DETERMINISTIC, |_| Ok(0))
+        .unwrap();
+    db.execute_batch(sql).unwrap();
+}
+
+#[test]
+fn an_export_of_a_restored_node_equals_a_plain_database() {
+    let mut member = Member::new();
+    member.follow(&mut Member::with(RICH));
+    let (expected, exported) = (member.beside("expected.db"), member.beside("exported.db"));
+    plain(&expected, RICH);
+    assert_eq!(Store::<Script>::export(&member.path, &exported).unwrap(), 1);
+    assert_eq!(content(&exported), content(&expected));
+
+    let db = Connection::open(&exported).unwrap();
+    db.execute_batch("INSERT INTO p (name) VALUES ('free')").unwrap();
+    assert_eq!(query(&db, "SELECT max(id), (SELECT rowid FROM f('free')) FROM p").unwrap(), "3|3");
+    assert_eq!(query(&db, "SELECT name FROM sqlite_schema WHERE name GLOB '_raft*'").unwrap(), "");
+
+    assert_fails(Store::<Script>::export(&member.path, &exported), "exists");
+    assert_fails(
+        Store::<Script>::export(&exported, member.beside("x")),
+        "not the database of a node",
+    );
+    assert_eq!(query(&db, "SELECT count(*) FROM p").unwrap(), "2");
+}
+
+#[test]
+fn neither_an_import_nor_a_start_changes_a_plain_database() {
+    let directory = tempfile::tempdir().unwrap();
+    let [source, backup] = ["source.db", "backup"].map(|name| directory.path().join(name));
+    plain(&source, RICH);
+    let before = fs::read(&source).unwrap();
+
+    assert_fails(Store::<Script>::import(&source, 41, &backup), "has only 40");
+    Store::<Script>::import(&source, 1, &backup).unwrap();
+    assert!(matches!(Store::<Script>::open(&source), Err(Error::Unreplicated)));
+    assert!(fs::read(&source).unwrap() == before);
+    assert_eq!(fs::read_dir(&directory).unwrap().count(), 2);
+}
+
+#[test]
+fn an_import_names_everything_that_it_cannot_support() {
+    let directory = tempfile::tempdir().unwrap();
+    let [source, backup] = ["source.db", "backup"].map(|name| directory.path().join(name));
+    let import = || Store::<Script>::import(&source, 1, &backup);
+    assert_fails(import(), "source.db");
+    assert!(!source.exists());
+    fs::write(&source, "no database, but long enough to be looked at").unwrap();
+    assert_fails(import(), "not a database");
+    fs::write(&source, "").unwrap();
+    assert_fails(import(), "no tables");
+
+    plain(
+        &source,
+        "PRAGMA encoding = 'UTF-16'; CREATE TABLE fine (n UNIQUE); CREATE TABLE _raft_mine (n);
+         CREATE TABLE late (n REFERENCES fine (n) DEFERRABLE INITIALLY DEFERRED);
+         CREATE INDEX mine ON late (unknown(n)); CREATE TABLE hidden (rowid, oid, _rowid_);
+         CREATE TABLE zoned (at DEFAULT (date('now', 'localtime'))); CREATE TABLE noted (n);
+         CREATE TRIGGER note AFTER UPDATE OF n ON noted BEGIN SELECT unknown(1); END;
+         CREATE TABLE used (id INTEGER PRIMARY KEY AUTOINCREMENT);
+         INSERT INTO used VALUES (9223372036854775807); PRAGMA writable_schema = ON;
+         INSERT INTO sqlite_schema
+         VALUES ('table', 'alien', 'alien', 0, 'CREATE VIRTUAL TABLE alien USING absent')",
+    );
+    let error = import().unwrap_err().to_string();
+    let named = ["_raft_mine", "late", "mine", "hidden", "zoned", "noted", "used", "alien"];
+    for name in named.iter().chain(&["sqlite_sequence"]) {
+        assert!(error.contains(&format!("\n- {name}: ")), "{name} in {error}");
+    }
+    assert!(error.contains("UTF-16") && !error.contains("fine") && !backup.exists(), "{error}");
+}
+
+#[test]
+fn the_file_of_a_former_member_is_imported_with_its_own_number() {
+    let mut member = Member::new();
+    member.follow(&mut Member::with(RICH));
+    assert_fails(
+        Store::<Script>::import(&member.path, 2, member.beside("backup")),
+        "had 1 migrations",
+    );
+    Store::<Script>::import(&member.path, 1, member.beside("backup")).unwrap();
+}
+
+#[test]
+fn the_first_format_of_images_is_written_and_read() {
+    let sized = |tag: &str, text: &str| {
+        [tag.as_bytes(), &(text.len() as u32).to_le_bytes(), text.as_bytes()].concat()
+    };
+    let pinned = [
+        b"raftsql\x01\x01\0\0\0\x01".to_vec(),
+        sized("X", "PRAGMA user_version = 0"),
+        sized("X", "PRAGMA application_id = 0"),
+        sized("X", "CREATE TABLE t (a, b, c, d)"),
+        sized("P", r#"INSERT OR ABORT INTO "t" (rowid,"a","b","c","d") VALUES (?,?,?,?,?)"#),
+        b"i\x01\0\0\0\0\0\0\0nr\0\0\0\0\0\0\xf8\x3ft\x01\0\0\0ab\x01\0\0\0\xff".to_vec(),
+        sized("X", "DELETE FROM sqlite_sequence"),
+        sized("P", r#"INSERT OR ABORT INTO "sqlite_sequence" (rowid,"name","seq") VALUES (?,?,?)"#),
+        b"E".to_vec(),
+    ]
+    .concat();
+    let schema = "CREATE TABLE t (a, b, c, d); INSERT INTO t VALUES (NULL, 1.5, 'a', x'ff')";
+    assert_eq!(
+        Member::with(schema).image().escape_ascii().to_string(),
+        pinned.escape_ascii().to_string()
+    );
+
+    let mut member = Member::with(RICH);
+    member.store.restore(&mut &pinned[..], &[]).unwrap();
+    assert_eq!(member.ask("SELECT * FROM t"), "NULL|1.5|a|xff");
+}
+
+#[test]
+fn a_cut_foreign_or_newer_image_is_refused_and_changes_nothing() {
+    let (image, mut member) = (Member::with(RICH).image(), Member::with("CREATE TABLE t (n)"));
+    member.step(migration(2, "INSERT INTO t VALUES (1)")).unwrap_err();
+    let before = (member.image(), member.store.records().unwrap());
+
+    for length in (0..image.len()).step_by(97).chain([image.len() - 1]) {
+        assert_fails(member.store.restore(&mut &image[..length], &[]), "cut off");
+    }
+    for (offset, words) in [(0, "not written by"), (7, "newer program"), (9, "newer program")] {
+        let mut changed = image.clone();
+        changed[offset] += 1;
+        assert_fails(member.store.restore(&mut &changed[..], &[]), words);
+    }
+    assert!((member.image(), member.store.records().unwrap()) == before);
+}
