@@ -1,9 +1,19 @@
 //! The interface between the load and the systems.
 
+#[cfg(feature = "maps")]
 pub(crate) mod d_engine;
+#[cfg(feature = "maps")]
 mod d_engine_map;
 pub(crate) mod hiqlite;
+#[cfg(feature = "sqlite")]
+pub(crate) mod own_store;
+#[cfg(feature = "maps")]
 pub(crate) mod raft_core;
+mod raft_members;
+#[cfg(feature = "sqlite")]
+pub(crate) mod raft_sqlite;
+#[cfg(feature = "sqlite")]
+mod table;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};

@@ -4,7 +4,8 @@ use anyhow::ensure;
 
 use crate::child::Child;
 use crate::options::Options;
-use crate::report::{AIMS, Report};
+use crate::report::Report;
+use crate::system::CALLERS;
 use crate::trace;
 use crate::turn::Turn;
 
@@ -15,7 +16,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let mut systems = options.systems();
     for round in 1..=options.rounds() {
         // The two turns of a ratio are close in time, so they see a similar machine.
-        for (callers, _) in AIMS {
+        for &callers in CALLERS {
             for &system in &systems {
                 let name = format!("round {round}, {system}, {callers} under way");
                 match Child::prepare(Turn { system, load: options.load(callers) })?.run() {
@@ -30,7 +31,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         // Each round begins with another system.
         systems.rotate_left(1);
     }
-    if trace::is_available() {
+    if !options.no_traces && trace::is_available() {
         let mut traces = Vec::new();
         for system in options.systems() {
             let name = format!("{system} under strace");

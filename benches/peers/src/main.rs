@@ -4,6 +4,9 @@
 //! again. There, `turn.rs` starts a cluster (`cluster.rs`) and measures it (`load.rs`). Further
 //! turns run under strace (`trace.rs`), and `report.rs` prints the tables.
 //!
+//! `system.rs` lists the systems, which keep a map in memory. With the feature `sqlite` in place of
+//! the default one, `sqlite.rs` lists those that keep it in an SQLite table.
+//!
 //! The program does not measure reads, snapshots, TLS or a real network.
 
 mod child;
@@ -12,6 +15,7 @@ mod comparison;
 mod load;
 mod options;
 mod report;
+#[cfg_attr(feature = "sqlite", path = "sqlite.rs")]
 mod system;
 mod trace;
 mod turn;
@@ -19,6 +23,9 @@ mod turn;
 use clap::Parser as _;
 
 use crate::options::Options;
+
+#[cfg(all(feature = "maps", feature = "sqlite"))]
+compile_error!("the feature `sqlite` needs --no-default-features");
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -25,9 +25,12 @@ pub(crate) struct Options {
     /// Runs one round of half a second, to check that the program works.
     #[arg(long, conflicts_with_all = ["rounds", "seconds"])]
     quick: bool,
-    /// Systems to measure, separated by commas; all by default. Ratios need raft-core.
+    /// Systems to measure, separated by commas; all by default. Ratios need the first one.
     #[arg(long, value_delimiter = ',')]
     only: Vec<System>,
+    /// Leaves out the turns under strace.
+    #[arg(long)]
+    pub(crate) no_traces: bool,
     /// Folder of the turn that this process runs as a child of the comparison.
     #[arg(long, hide = true)]
     pub(crate) turn: Option<PathBuf>,

@@ -4,12 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Formatter};
 
 use crate::load::{Load, Measured, VALUE_BYTES};
-use crate::system::System;
+use crate::system::{AIMS, System};
 use crate::trace::{SYNC_CALLS, SYNC_DELAY, Traced};
-
-/// Numbers of writes under way, each with the lowest intended ratio of raft-core's writes per
-/// second to those of hiqlite with `LogSync::Immediate`.
-pub(crate) const AIMS: [(u32, f64); 4] = [(1, 2.5), (64, 12.0), (256, 25.0), (1024, 30.0)];
 
 #[derive(Debug)]
 pub(crate) struct Report {
@@ -43,8 +39,9 @@ impl Report {
         writeln!(
             out,
             "| under way | system | acknowledges from | writes/s | p50 ms | p99 ms \
-             | processor µs/write | raft-core / system (lowest to highest) | aim |\n\
-             |--:|---|---|--:|--:|--:|--:|--:|---|"
+             | processor µs/write | {} / system (lowest to highest) | aim |\n\
+             |--:|---|---|--:|--:|--:|--:|--:|---|",
+            System::OURS
         )?;
         for (&(callers, system), rounds) in &self.rows {
             let median = |figure: fn(&Measured) -> f64| {
@@ -66,11 +63,11 @@ impl Report {
         Ok(())
     }
 
-    /// Returns raft-core's writes per second divided by those of another system, over the rounds
+    /// Returns our writes per second divided by those of another system, over the rounds
     /// in which both succeeded.
     fn ratio(&self, system: System, callers: u32) -> Option<Spread> {
-        let ours = self.rows.get(&(callers, System::RaftCore))?;
-        let theirs = self.rows.get(&(callers, system)).filter(|_| system != System::RaftCore)?;
+        let ours = self.rows.get(&(callers, System::OURS))?;
+        let theirs = self.rows.get(&(callers, system)).filter(|_| system != System::OURS)?;
         Spread::of(theirs.iter().filter_map(|(round, measured)| {
             Some(ours.get(round)?.writes_per_s / measured.writes_per_s)
         }))
@@ -91,7 +88,9 @@ impl fmt::Display for Report {
         self.write_rows(out)?;
         match &self.traces {
             Some(traces) => write_traces(traces, out)?,
-            None => writeln!(out, "\nSyncs were not counted: strace is missing.")?,
+            None => {
+                writeln!(out, "\nSyncs were not counted: strace is missing, or was not wanted.")?
+            }
         }
         self.failures.iter().try_for_each(|failure| writeln!(out, "\nFAILED: {failure}"))
     }
@@ -116,9 +115,9 @@ impl fmt::Display for Spread {
 
 /// Returns the aim of a row and its result; `None` if the row has no aim.
 fn aim(system: System, callers: u32, ratio: Spread) -> Option<String> {
-    let (_, aim) = AIMS.into_iter().find(|(under_way, _)| *under_way == callers)?;
+    let &(.., aim) = AIMS.iter().find(|it| (it.0, it.1) == (system, callers))?;
     let result = if ratio.median >= aim { "met" } else { "MISSED" };
-    (system == System::HiqliteImmediate).then(|| format!("{aim}: {result}"))
+    Some(format!("{aim}: {result}"))
 }
 
 fn write_traces(traces: &[(System, Traced)], out: &mut Formatter<'_>) -> fmt::Result {

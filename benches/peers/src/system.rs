@@ -1,9 +1,28 @@
 //! The systems of the comparison.
 
 use std::fmt;
+use std::path::Path;
 
 use clap::ValueEnum;
+use hiqlite::LogSync;
 use serde::{Deserialize, Serialize};
+
+use crate::cluster::d_engine::DEngine;
+use crate::cluster::hiqlite::Hiqlite;
+use crate::cluster::raft_core::RaftCore;
+use crate::load::{self, Load, Measured};
+
+/// Numbers of writes under way.
+pub(crate) const CALLERS: &[u32] = &[1, 64, 256, 1024];
+
+/// The lowest intended ratios of our writes per second to those of a system, by the number of
+/// writes under way.
+pub(crate) const AIMS: &[(System, u32, f64)] = &[
+    (System::HiqliteImmediate, 1, 2.5),
+    (System::HiqliteImmediate, 64, 12.0),
+    (System::HiqliteImmediate, 256, 25.0),
+    (System::HiqliteImmediate, 1024, 30.0),
+];
 
 /// A library with its setting for durability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
@@ -19,6 +38,20 @@ pub(crate) enum System {
 }
 
 impl System {
+    /// The system to which the ratios refer.
+    pub(crate) const OURS: System = System::RaftCore;
+
+    pub(crate) async fn measure(self, load: Load, directory: &Path) -> anyhow::Result<Measured> {
+        match self {
+            System::RaftCore => load::run(RaftCore::start(directory).await?, load).await,
+            System::HiqliteImmediate => {
+                load::run(Hiqlite::start(directory, Some(LogSync::Immediate)).await?, load).await
+            }
+            System::HiqliteDefault => load::run(Hiqlite::start(directory, None).await?, load).await,
+            System::DEngine => load::run(DEngine::start(directory).await?, load).await,
+        }
+    }
+
     /// Returns the place of a write at the time of its acknowledgement.
     pub(crate) fn acknowledges_from(self) -> &'static str {
         match self {

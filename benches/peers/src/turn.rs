@@ -5,14 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use hiqlite::LogSync;
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Runtime;
 
-use crate::cluster::d_engine::DEngine;
-use crate::cluster::hiqlite::Hiqlite;
-use crate::cluster::raft_core::RaftCore;
-use crate::load::{self, Load, Measured};
+use crate::load::{Load, Measured};
 use crate::system::System;
 
 /// Files in the folder of a turn, for its `Turn` and its `Outcome`. A pipe is unsuitable, because
@@ -39,22 +35,11 @@ pub(crate) fn run(directory: &Path) -> anyhow::Result<()> {
     let runtime = Runtime::new()?;
     let outcome = runtime.block_on(async {
         let limit = TIMEOUT + turn.load.warm_up + turn.load.window;
-        let measuring = Box::pin(measure(turn, directory));
+        let measuring = Box::pin(turn.system.measure(turn.load, directory));
         tokio::time::timeout(limit, measuring).await.context("the turn timed out")?
     });
     let outcome: Outcome = outcome.map_err(|error| format!("{error:#}"));
     fs::write(directory.join(OUTCOME_FILE), serde_json::to_vec(&outcome)?)?;
     // The data is discarded, so an orderly shutdown of the members would only take time.
     std::process::exit(0)
-}
-
-async fn measure(Turn { system, load }: Turn, directory: &Path) -> anyhow::Result<Measured> {
-    match system {
-        System::RaftCore => load::run(RaftCore::start(directory).await?, load).await,
-        System::HiqliteImmediate => {
-            load::run(Hiqlite::start(directory, Some(LogSync::Immediate)).await?, load).await
-        }
-        System::HiqliteDefault => load::run(Hiqlite::start(directory, None).await?, load).await,
-        System::DEngine => load::run(DEngine::start(directory).await?, load).await,
-    }
 }

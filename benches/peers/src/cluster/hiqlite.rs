@@ -1,9 +1,9 @@
-//! Three members of hiqlite with its cache, a replicated map whose log is on disk.
+//! Three members of hiqlite with its cache, a replicated map whose log is on disk, or with SQLite.
 
 use std::path::Path;
 
 use anyhow::Context as _;
-use hiqlite::{CacheVariants, Client, LogSync, Node, NodeConfig, SnapshotPolicy};
+use hiqlite::{Client, LogSync, Node, NodeConfig, SnapshotPolicy};
 use tokio::task::JoinSet;
 
 use crate::cluster::{Cluster, MEMBERS, POLL_INTERVAL, free_addresses};
@@ -14,20 +14,6 @@ const SECRET: &str = "only-for-this-comparison";
 pub(crate) struct Hiqlite {
     clients: Vec<Client>,
     leader: usize,
-}
-
-/// Name of the only cache.
-#[derive(Debug)]
-struct Values;
-
-impl CacheVariants for Values {
-    fn hiqlite_cache_index(&self) -> usize {
-        0
-    }
-
-    fn hiqlite_cache_variants() -> &'static [(usize, &'static str)] {
-        &[(0, "Values")]
-    }
 }
 
 impl Hiqlite {
@@ -48,7 +34,7 @@ impl Hiqlite {
         for node in &nodes {
             let mut config = config(node.id, &nodes, directory)?;
             config.wal_sync = sync.clone().unwrap_or(config.wal_sync);
-            starting.spawn(hiqlite::start_node_with_cache::<Values>(config));
+            starting.spawn(state::start(config));
         }
         let mut clients = Vec::new();
         while let Some(started) = starting.join_next().await {
@@ -57,6 +43,8 @@ impl Hiqlite {
         loop {
             for leader in 0..MEMBERS {
                 if leads_all(&clients[leader]).await {
+                    #[cfg(feature = "sqlite")]
+                    clients[leader].execute(crate::cluster::table::CREATE, Vec::new()).await?;
                     return Ok(Hiqlite { clients, leader });
                 }
             }
@@ -67,11 +55,11 @@ impl Hiqlite {
 
 impl Cluster for Hiqlite {
     async fn write(&self, key: String, value: Vec<u8>) -> anyhow::Result<()> {
-        Ok(self.clients[self.leader].put_bytes(Values, key, value, None).await?)
+        state::write(&self.clients[self.leader], key, value).await
     }
 
     async fn read(&self, key: &str) -> anyhow::Result<Option<Vec<u8>>> {
-        Ok(self.clients[self.leader].get_bytes(Values, key.to_owned()).await?)
+        state::read(&self.clients[self.leader], key).await
     }
 
     async fn is_leader_unchanged(&self) -> bool {
@@ -88,6 +76,7 @@ fn config(node_id: u64, nodes: &[Node], directory: &Path) -> anyhow::Result<Node
         listen_addr_api: "127.0.0.1".into(),
         listen_addr_raft: "127.0.0.1".into(),
         data_dir: data_dir.to_str().context("the path is not UTF-8")?.to_owned().into(),
+        #[cfg(feature = "maps")]
         cache_storage_disk: true,
         secret_raft: SECRET.to_owned(),
         secret_api: SECRET.to_owned(),
@@ -100,9 +89,62 @@ fn config(node_id: u64, nodes: &[Node], directory: &Path) -> anyhow::Result<Node
 /// Returns `true` if the member is the leader, its client calls it directly, and all members are
 /// voters.
 async fn leads_all(client: &Client) -> bool {
-    let Ok(metrics) = client.metrics_cache().await else { return false };
+    #[cfg(feature = "maps")]
+    let (metrics, calls_itself) = (client.metrics_cache().await, client.is_leader_cache().await);
+    #[cfg(feature = "sqlite")]
+    let (metrics, calls_itself) = (client.metrics_db().await, client.is_leader_db().await);
+
+    let Ok(metrics) = metrics else { return false };
     let membership = metrics.membership_config.membership();
     metrics.current_leader == Some(metrics.id)
         && matches!(&membership.get_joint_config()[..], [voters] if voters.len() == MEMBERS)
-        && client.is_leader_cache().await
+        && calls_itself
+}
+
+#[cfg(feature = "maps")]
+mod state {
+    use hiqlite::{CacheVariants, Client, NodeConfig};
+
+    /// Name of the only cache.
+    #[derive(Debug)]
+    struct Values;
+
+    impl CacheVariants for Values {
+        fn hiqlite_cache_index(&self) -> usize {
+            0
+        }
+
+        fn hiqlite_cache_variants() -> &'static [(usize, &'static str)] {
+            &[(0, "Values")]
+        }
+    }
+
+    pub(super) async fn start(config: NodeConfig) -> Result<Client, hiqlite::Error> {
+        hiqlite::start_node_with_cache::<Values>(config).await
+    }
+
+    pub(super) async fn write(client: &Client, key: String, value: Vec<u8>) -> anyhow::Result<()> {
+        Ok(client.put_bytes(Values, key, value, None).await?)
+    }
+
+    pub(super) async fn read(client: &Client, key: &str) -> anyhow::Result<Option<Vec<u8>>> {
+        Ok(client.get_bytes(Values, key.to_owned()).await?)
+    }
+}
+
+#[cfg(feature = "sqlite")]
+mod state {
+    use hiqlite::Client;
+    pub(super) use hiqlite::start_node as start;
+
+    use crate::cluster::table::{GET, PUT};
+
+    pub(super) async fn write(client: &Client, key: String, value: Vec<u8>) -> anyhow::Result<()> {
+        client.execute(PUT, vec![key.into(), value.into()]).await?;
+        Ok(())
+    }
+
+    pub(super) async fn read(client: &Client, key: &str) -> anyhow::Result<Option<Vec<u8>>> {
+        Ok(client.query_raw(GET, vec![key.into()]).await?.pop().map(|mut row| row.get("value")))
+    }
 }

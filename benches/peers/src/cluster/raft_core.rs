@@ -4,14 +4,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use bytes::Bytes;
-use raft_core::membership::Member;
-use raft_core::{Context, Node, StateMachine, TypedNode};
+use raft_core::{Context, StateMachine, TypedNode};
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::{Cluster, MEMBERS, POLL_INTERVAL, WRITE_TIMEOUT, listeners};
-
-/// Snapshot threshold, in entries and in bytes, that no turn reaches.
-const UNREACHED: u64 = 1 << 40;
+use crate::cluster::raft_members::{builders, elect, leads_all};
+use crate::cluster::{Cluster, WRITE_TIMEOUT};
 
 pub(crate) struct RaftCore {
     nodes: Vec<TypedNode<Map>>,
@@ -37,33 +34,12 @@ impl StateMachine for Map {
 impl RaftCore {
     /// Starts the members and waits for a leader. Fails if a member does not start.
     pub(crate) async fn start(directory: &Path) -> anyhow::Result<RaftCore> {
-        let listeners = listeners(MEMBERS)?;
-        let mut members = Vec::new();
-        for (id, listener) in (1..).zip(&listeners) {
-            members.push(Member::new(id, listener.local_addr()?.to_string()));
-        }
         let mut nodes = Vec::new();
-        for (id, listener) in (1..).zip(listeners) {
-            let builder = Node::builder(id)
-                .members(members.clone())
-                .listener(listener)
-                .data_dir(directory.join(id.to_string()))
-                .allow_plaintext()
-                .configure(|config| {
-                    config.snapshot_after_entries = UNREACHED;
-                    config.snapshot_after_bytes = UNREACHED;
-                });
+        for builder in builders(directory)? {
             nodes.push(builder.start::<Map>().await?);
         }
-        for node in &nodes {
-            node.bootstrap().await?;
-        }
-        loop {
-            if let Some(leader) = nodes.iter().position(leads_all) {
-                return Ok(RaftCore { nodes, leader });
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+        let leader = elect(&Vec::from_iter(nodes.iter().map(|it| it.node()))).await?;
+        Ok(RaftCore { nodes, leader })
     }
 }
 
@@ -80,12 +56,6 @@ impl Cluster for RaftCore {
     }
 
     async fn is_leader_unchanged(&self) -> bool {
-        leads_all(&self.nodes[self.leader])
+        leads_all(self.nodes[self.leader].node())
     }
-}
-
-/// Returns `true` if the node is the leader and all members are voters.
-fn leads_all(node: &TypedNode<Map>) -> bool {
-    let status = node.status();
-    status.leader == Some(status.node_id) && status.voters.len() == MEMBERS
 }
