@@ -503,6 +503,15 @@ stage_host() {
   raft-core/host/test-outside.sh
 }
 
+# The long tests of raft-core-sqlite, and its oldest rusqlite on the SQLite of the system.
+stage_sqlite() {
+  need_compiler
+  [[ -f ${CHINOOK_DB:-} ]] || missing "the Chinook database in CHINOOK_DB; see raft-core/sqlite/tests/sqlite/chinook.rs"
+  [[ -f /usr/include/sqlite3.h ]] || install_packages libsqlite3-dev || missing libsqlite3-dev
+  CHINOOK_DB=$(realpath "$CHINOOK_DB") run_ignored sqlite
+  raft-core/sqlite/test-versions.sh
+}
+
 # Arm Linux, macOS and Windows, as far as Linux on x86 can check them.
 stage_systems() {
   need_compiler

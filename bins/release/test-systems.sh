@@ -43,10 +43,10 @@ windows() {
     export RUSTC_BOOTSTRAP=1
     options+=(-Zbuild-std)
   fi
-  # The host and its commands for operators need Unix sockets and signals.
+  # The host and its commands for operators need Unix sockets and signals. So does SQLite's example.
   while read -r manifest; do
     public+=(--package "$(grep -m1 '^name = ' "$manifest" | cut -d'"' -f2)")
-  done < <(grep -rlx --include Cargo.toml --exclude-dir={host,ops} 'publish = true' proto raft-core)
+  done < <(grep -rlx --include Cargo.toml --exclude-dir={host,ops,sqlite} 'publish = true' proto raft-core)
   cargo build "${options[@]}" "${public[@]}" --keep-going --lib --bins --examples
   start_wine
   timeout 600 wine "$built/examples/counter.exe" | grep -c 'reads 42' | grep -qx 3

@@ -245,3 +245,32 @@ async fn a_file_that_was_set_back_answers_no_read() {
     let node = site.start::<Club<1>>(1).await;
     assert_eq!(ask(&node, "SELECT name FROM members ORDER BY id").await, "ada,bob");
 }
+
+/// Has a mistake in its SQL, so that it rejects what the first release has acknowledged.
+struct Mistaken;
+
+impl SqliteMachine for Mistaken {
+    type Command = Command;
+    type Reply = usize;
+
+    const MIGRATIONS: &[&str] = Club::<1>::MIGRATIONS;
+
+    fn apply(db: &Transaction, _: Command, _: &Context) -> rusqlite::Result<usize> {
+        db.execute("INSERT INTO member DEFAULT VALUES", [])
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_build_that_replays_a_command_differently_is_refused() {
+    let site = Site::of(1);
+    let node = site.start::<Club<1>>(1).await;
+    join(&node, "1", "ada").await.unwrap();
+    node.node().shutdown().await.unwrap();
+    std::fs::remove_file(site.path("1.db")).unwrap();
+
+    for _ in 0..2 {
+        let started = Store::<Mistaken>::start(site.builder(1), site.path("1.db")).await;
+        assert!(matches!(started, Err(StartError::ChangedReply(_))), "{started:?}");
+    }
+    assert_eq!(ask(&site.start::<Club<1>>(1).await, "SELECT name FROM members").await, "ada");
+}
