@@ -4,8 +4,10 @@ use std::io;
 use std::path::Path;
 
 use raft_core::error::{CommandError, ReadError};
-use rusqlite::{ErrorCode, ffi};
+use rusqlite::ffi;
 use serde::{Deserialize, Serialize};
+
+use crate::bindings::extended_code;
 
 /// Why a node refuses a database that it has not written.
 pub(crate) const UNREPLICATED: &str = "it is a plain SQLite database. Import it with \
@@ -101,20 +103,18 @@ impl Error {
 /// Returns the code of an error that follows from the statement and the data, and so occurs on
 /// every member. Returns `None` for all others, such as those of the disk, of memory and of locks.
 pub(crate) fn deterministic_code(error: &rusqlite::Error) -> Option<i32> {
-    let Some(&ffi::Error { code, extended_code }) = error.sqlite_error() else {
-        return Some(ffi::SQLITE_ERROR);
-    };
-    let is_deterministic = match code {
-        ErrorCode::ConstraintViolation
-        | ErrorCode::TypeMismatch
-        | ErrorCode::TooBig
-        | ErrorCode::ParameterOutOfRange
-        | ErrorCode::AuthorizationForStatementDenied => true,
+    let code = extended_code(error).unwrap_or(ffi::SQLITE_ERROR);
+    let is_deterministic = match code & 0xff {
+        ffi::SQLITE_ERROR
+        | ffi::SQLITE_CONSTRAINT
+        | ffi::SQLITE_MISMATCH
+        | ffi::SQLITE_TOOBIG
+        | ffi::SQLITE_RANGE
+        | ffi::SQLITE_AUTH => true,
         // FTS5 says so when it is told to delete what it never had.
-        ErrorCode::DatabaseCorrupt => extended_code == ffi::SQLITE_CORRUPT_VTAB,
-        _ => extended_code & 0xff == ffi::SQLITE_ERROR,
+        _ => code == ffi::SQLITE_CORRUPT_VTAB,
     };
-    is_deterministic.then_some(extended_code)
+    is_deterministic.then_some(code)
 }
 
 /// Creates an error as SQLite would.

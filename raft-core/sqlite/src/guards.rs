@@ -3,12 +3,13 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raft_core::Context;
-use rusqlite::functions::{self, FunctionFlags};
+use rusqlite::functions::FunctionFlags;
 use rusqlite::hooks::{Action, AuthAction, AuthContext, Authorization};
-use rusqlite::types::{ToSqlOutput, Value, ValueRef};
+use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, Result, ffi, params_from_iter};
 use sha2::{Digest as _, Sha256};
 
+use crate::bindings::parameter;
 use crate::error::{Rejected, failure};
 use crate::inspection::{self, CLOCKS, Traits};
 use crate::machine::Seed;
@@ -76,9 +77,9 @@ impl Guards {
         db.create_scalar_function(WRITE_GUARD, 0, flags, |_| Ok(0))?;
         for name in LOCAL_FUNCTIONS {
             let it = guards.clone();
-            let refuse =
-                move |_: &functions::Context<'_>| Err::<i32, _>(it.refuse(Rejected::Forbidden));
-            db.create_scalar_function(name, -1, flags, refuse)?;
+            db.create_scalar_function(name, -1, flags, move |_| {
+                Err::<i32, _>(it.refuse(Rejected::Forbidden))
+            })?;
         }
 
         // Some versions of rusqlite return a result, which only fails for a borrowed handle.
@@ -212,7 +213,7 @@ impl Guards {
             }
         }
         let mut call = plain.prepare_cached(&format!("SELECT {built_in}({})", marks.join(",")))?;
-        let arguments = params_from_iter(arguments.into_iter().map(ToSqlOutput::Borrowed));
+        let arguments = params_from_iter(arguments.into_iter().map(parameter));
         call.query_row(arguments, |row| row.get(0))
     }
 

@@ -14,8 +14,9 @@
 use std::io::{self, BufReader, BufWriter, Read, Write};
 
 use rusqlite::Connection;
-use rusqlite::types::{ToSqlOutput, ValueRef};
+use rusqlite::types::ValueRef;
 
+use crate::bindings::parameter;
 use crate::error::Error;
 use crate::schema::{self, Key, Object, quote};
 use crate::state::Migrated;
@@ -176,7 +177,7 @@ impl<'a> Image<'a> {
 
             let insert = insert.as_mut().ok_or_else(damaged)?;
             column += 1;
-            insert.raw_bind_parameter(column, ToSqlOutput::Borrowed(value))?;
+            insert.raw_bind_parameter(column, parameter(value))?;
             if column == insert.parameter_count() {
                 insert.raw_execute()?;
                 column = 0;

@@ -13,6 +13,7 @@
 //! is the handle of a running member, and `pool.rs` has its connections for reads.
 
 mod batch;
+mod bindings;
 mod error;
 mod file;
 mod guards;

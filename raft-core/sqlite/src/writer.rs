@@ -81,7 +81,7 @@ impl Writer {
         findings.spills = may_migrate;
 
         // This ends, because each entry causes at most two repetitions, and spilling one more.
-        'attempt: loop {
+        let (replies, state, schema_version) = 'attempt: loop {
             self.set_spilling(findings.spills).map_err(MachineError::new)?;
             let db = self.begin(may_migrate).map_err(MachineError::new)?;
             let migrated = self.state.migrated;
@@ -98,11 +98,12 @@ impl Writer {
             let position = entries.last().map_or(self.state.position, |last| last.position);
             let state =
                 State { commits: self.state.commits + 1, position, migrated: batch.migrated };
-            self.schema_version =
-                commit(batch.db, &state, &records(&replies)).map_err(MachineError::new)?;
-            self.state = state;
-            return Ok((replies, findings));
-        }
+            let committed = commit(batch.db, &state, &records(&replies));
+            break (replies, state, committed.map_err(MachineError::new)?);
+        };
+
+        (self.state, self.schema_version) = (state, schema_version);
+        Ok((replies, findings))
     }
 
     /// Replaces all content and all records in one transaction.

@@ -101,7 +101,7 @@ async fn join<M>(node: &SqliteNode<M>, key: &str, name: &str) -> Result<Position
 where
     M: SqliteMachine<Command = Command>,
 {
-    let request = KeyedRequest::new(key, name.to_owned());
+    let request = KeyedRequest::new(key, name);
     Ok(node.propose_request(request, Command::Join(name.into()), PATIENCE).await?.position)
 }
 

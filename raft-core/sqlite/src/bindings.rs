@@ -1,0 +1,29 @@
+//! What differs between the supported versions of rusqlite.
+
+use rusqlite::ToSql;
+use rusqlite::types::ValueRef;
+
+/// Binds a value without a copy, including a text that is not UTF-8. Older versions need the
+/// wrapper `ToSqlOutput` for that, and newer ones lack it. The import below shadows this stand-in
+/// wherever rusqlite has the real one.
+#[allow(dead_code, unused_imports, non_snake_case, reason = "each version uses one of the two")]
+pub(crate) fn parameter(value: ValueRef<'_>) -> impl ToSql {
+    struct ToSqlOutput;
+
+    impl ToSqlOutput {
+        fn Borrowed(value: ValueRef<'_>) -> ValueRef<'_> {
+            value
+        }
+    }
+
+    {
+        use rusqlite::types::*;
+        ToSqlOutput::Borrowed(value)
+    }
+}
+
+/// Returns SQLite's extended code, which newer versions keep as a `NonZero`.
+#[allow(clippy::useless_conversion, reason = "it is so only for older versions")]
+pub(crate) fn extended_code(error: &rusqlite::Error) -> Option<i32> {
+    error.sqlite_error().map(|it| it.extended_code.into())
+}
