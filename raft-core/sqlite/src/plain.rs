@@ -86,7 +86,8 @@ fn copy(view: Connection, to: &File) -> Result<(), Error> {
     let mut loader = to.open(OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     image::prepare_loading(&loader)?;
     let db = loader.transaction()?;
-    schema::create_sequences(&db)?;
+    db.execute_batch(state::CREATE_SEQUENCE)?;
+    db.execute_batch("DROP TABLE _raft_sequence")?;
 
     let (mut reader, mut writer) = io::pipe().map_err(Error::io)?;
     let writing = thread::spawn(move || image::write(&view, Migrated::default(), &mut writer));
@@ -140,33 +141,40 @@ impl Source {
     }
 }
 
-/// Names the objects that need a function or a collation which the service does not add.
+/// Builds the schema in an empty database, and names the objects that need a function or a
+/// collation which the service does not add.
 fn missing_parts(view: &Connection, scratch: &Connection) -> rusqlite::Result<Vec<String>> {
-    let mut problems = Vec::new();
-    for Object { kind, name, sql } in schema::objects(view)? {
-        let mut found = None;
-        if kind == "table" || kind == "index" {
-            found = complaint(scratch.execute_batch(&sql).map(|()| None))?;
-        }
-        if kind == "table" && found.is_none() {
-            found = missing_in_writes(view, &name)?;
-        }
-        let advice = "add functions and collations in `SqliteMachine::connect`";
-        problems.extend(found.map(|why| format!("{name}: {why} ({advice})")));
-    }
-    Ok(problems)
-}
+    let mut objects = schema::objects(view)?;
+    // These create the tables behind them.
+    objects.sort_by_key(|it| it.kind != "virtual");
 
-/// SQLite looks for the functions of defaults and triggers only when it compiles a write.
-fn missing_in_writes(view: &Connection, table: &str) -> rusqlite::Result<Option<String>> {
-    let (name, columns) = (quote(table), schema::table(view, table)?.stored.join(","));
-    let writes = [
-        format!("INSERT INTO {name} DEFAULT VALUES"),
-        format!("UPDATE {name} SET ({columns}) = ({columns})"),
-        format!("DELETE FROM {name}"),
-    ];
-    let mut errors = writes.iter().filter_map(|sql| Some(view.prepare(sql).err()?.to_string()));
-    Ok(errors.find(|it| it.contains(" function") && !it.contains(schema::WRITE_GUARD)))
+    let (mut found, mut tables) = (Vec::new(), Vec::new());
+    for Object { kind, name, sql } in objects {
+        if schema::has_table(scratch, &name)? && kind == "table" {
+            continue;
+        }
+        match complaint(scratch.execute_batch(&sql).map(|()| None))? {
+            Some(why) if kind != "virtual" => found.push((name, why)),
+            None if kind == "table" => tables.push(name),
+            _ => {}
+        }
+    }
+
+    // SQLite looks for the functions of defaults and triggers only when it compiles a write.
+    for table in tables {
+        let (name, columns) = (quote(&table), schema::table(scratch, &table)?.stored.join(","));
+        let writes = [
+            format!("INSERT INTO {name} DEFAULT VALUES"),
+            format!("UPDATE {name} SET ({columns}) = ({columns})"),
+            format!("DELETE FROM {name}"),
+        ];
+        let errors = writes.iter().filter_map(|sql| scratch.prepare(sql).err());
+        let missing = errors.map(|it| it.to_string()).find(|it| it.contains(" function"));
+        found.extend(missing.map(|why| (table, why)));
+    }
+
+    let advice = "add functions and collations in `SqliteMachine::connect`";
+    Ok(found.iter().map(|(name, why)| format!("{name}: {why} ({advice})")).collect())
 }
 
 impl OnDiskStateMachine for Source {

@@ -86,13 +86,6 @@ pub(crate) fn has_table(db: &Connection, name: &str) -> Result<bool> {
     db.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?")?.exists([name])
 }
 
-/// Creates `sqlite_sequence`, which SQLite neither creates on request nor ever drops.
-pub(crate) fn create_sequences(db: &Connection) -> Result<()> {
-    db.execute_batch(
-        "CREATE TABLE _raft_new (id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE _raft_new",
-    )
-}
-
 /// Gives each table triggers that do nothing, and that no other connection can compile. The tables
 /// behind a virtual one get none: they would make its module reenter itself while it writes.
 pub(crate) fn lock(db: &Connection) -> Result<()> {

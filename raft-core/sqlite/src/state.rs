@@ -7,7 +7,8 @@ use rusqlite::{Connection, Result};
 use crate::error::Error;
 use crate::schema;
 
-pub(crate) const TABLES: [&str; 4] = ["_raft_records", "_raft_state", "_raft_schema", "_raft_zero"];
+pub(crate) const TABLES: [&str; 5] =
+    ["_raft_records", "_raft_state", "_raft_schema", "_raft_zero", "_raft_sequence"];
 
 const CREATE: &str = "
     CREATE TABLE _raft_records (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID;
@@ -16,6 +17,10 @@ const CREATE: &str = "
     CREATE TABLE _raft_zero (id INTEGER PRIMARY KEY);
     INSERT INTO _raft_state VALUES (0, 0, 0, 0, 0);
     INSERT INTO _raft_zero VALUES (0)";
+
+/// An empty table, with which every member has `sqlite_sequence`, also after a `VACUUM`.
+pub(crate) const CREATE_SEQUENCE: &str =
+    "CREATE TABLE _raft_sequence (id INTEGER PRIMARY KEY AUTOINCREMENT)";
 
 /// Sets what `last_insert_rowid` and `changes` return. It rewrites equal bytes, and so no page.
 pub(crate) const RESET_COUNTERS: &str = "REPLACE INTO _raft_zero VALUES (0)";
@@ -105,7 +110,7 @@ pub(crate) fn exists(db: &Connection) -> Result<bool> {
 
 pub(crate) fn create(db: &Connection) -> Result<()> {
     db.execute_batch(CREATE)?;
-    schema::create_sequences(db)?;
+    db.execute_batch(CREATE_SEQUENCE)?;
     record_schema(db)
 }
 

@@ -84,7 +84,9 @@ impl Site {
     async fn start<M: SqliteMachine>(&self, id: u64) -> SqliteNode<M> {
         let path = self.path(&format!("{id}.db"));
         let node = Store::<M>::start(self.builder(id), path).await.unwrap();
-        node.node().bootstrap().await.unwrap();
+        // This waits for the other members.
+        let forming = node.node().clone();
+        tokio::spawn(async move { forming.bootstrap().await });
         node
     }
 
