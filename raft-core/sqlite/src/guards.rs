@@ -214,7 +214,11 @@ impl Guards {
         }
         let mut call = plain.prepare_cached(&format!("SELECT {built_in}({})", marks.join(",")))?;
         let arguments = params_from_iter(arguments.into_iter().map(parameter));
-        call.query_row(arguments, |row| row.get(0))
+        call.query_row(arguments, |row| match row.get_ref(0)? {
+            // A format that is not UTF-8 would make some versions of rusqlite panic.
+            ValueRef::Text(text) => Ok(Value::Text(String::from_utf8_lossy(text).into())),
+            _ => row.get(0),
+        })
     }
 
     fn ask_time(&self, clock: &'static str) -> Result<u64> {

@@ -60,7 +60,8 @@ fn a_violation_undoes_its_whole_command_and_no_other() {
 #[test]
 fn a_rollback_clause_rejects_only_its_command_even_if_apply_goes_on() {
     let schema = "CREATE TABLE t (n UNIQUE ON CONFLICT ROLLBACK);
-        CREATE TRIGGER no BEFORE INSERT ON t WHEN new.n = 3 BEGIN SELECT RAISE(ROLLBACK, 'no'); END";
+        CREATE TRIGGER no BEFORE INSERT ON t WHEN new.n = 3
+        BEGIN SELECT RAISE(ROLLBACK, 'no'); END";
     let (again, other) = ("INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (8)");
     let cases = [
         (sql(again), done()),
@@ -119,6 +120,7 @@ fn now_is_log_time_also_in_defaults_and_triggers() {
             "SELECT date('2020-02-28', '+2 days'), date('never'), strftime()",
             "2020-03-01|NULL|NULL",
         ),
+        is("SELECT strftime(x'ff' || '%Y', 0) LIKE '%-%'", "1"),
         (sql("SELECT datetime(0, 'localtime')"), Err(LocalTime)),
         (careless(&["SELECT datetime('2020-01-01', 'UTC')"]), Err(LocalTime)),
     ];
