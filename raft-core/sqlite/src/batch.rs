@@ -15,6 +15,8 @@ use crate::{inspection, schema};
 /// Number of pages that no batch can add in memory, and that only a lowered `max_page_count` lacks.
 const AMPLE_PAGES: i64 = 1 << 28;
 
+const COUNT_ORPHANS: &str = "SELECT count(*) FROM pragma_foreign_key_check";
+
 /// What outlasts an attempt. `ROLLBACK` ends the whole transaction, so the batch is repeated.
 #[derive(Default)]
 pub(crate) struct Findings {
@@ -90,12 +92,17 @@ impl Batch<'_> {
             return Ok(Rejected::NotMigrated);
         }
 
+        // It may exhaust a sequence that it has created itself.
+        self.guards.watch().traits.has_autoincrement |=
+            sql.to_ascii_lowercase().contains("autoincrement");
         let outcome =
             self.undoable(Author::Migration, at, Some(seed), |it| it.change_schema(sql))?;
         self.guards.study(&self.db)?;
         if let Err(reason) = outcome {
-            let text = self.findings.texts.remove(&at.position).unwrap_or(reason.to_string());
-            self.findings.failure = Some(format!("migration {number} has failed: {text}"));
+            // Without a text, the failure is in doubt, and the next attempt may succeed.
+            if let Some(text) = self.findings.texts.remove(&at.position) {
+                self.findings.failure = Some(format!("migration {number} has failed: {text}"));
+            }
             return Ok(reason);
         }
         self.migrated = Migrated { number, has_tables: self.migrated.has_tables || is_last };
@@ -104,6 +111,7 @@ impl Batch<'_> {
 
     fn change_schema(&self, sql: &str) -> Result<()> {
         let db = &self.db;
+        self.reconnect_virtual_tables()?;
         let has_keys = db.db_config(FOREIGN_KEYS)?;
         let orphans_before = if has_keys { self.orphans()? } else { None };
         schema::unlock(db)?;
@@ -114,6 +122,7 @@ impl Batch<'_> {
         db.set_db_config(FOREIGN_KEYS, has_keys)?;
         result?;
 
+        self.reconnect_virtual_tables()?;
         self.guards.study(db)?;
         self.guards.check_clocks()?;
         let problems = inspection::problems(db)?;
@@ -121,7 +130,10 @@ impl Batch<'_> {
             self.guards.note(Rejected::Unsupported);
             return Err(failure(ffi::SQLITE_ERROR, problems.join("; ")));
         }
-        if orphans_before.is_some() && self.orphans()? > orphans_before {
+        // The count itself fails if a key no longer matches a unique key of its parent.
+        if let Some(before) = orphans_before
+            && schema::number(db, COUNT_ORPHANS)? > before
+        {
             let text = "it leaves rows whose foreign keys have no parent";
             return Err(failure(ffi::SQLITE_CONSTRAINT_FOREIGNKEY, text));
         }
@@ -130,9 +142,16 @@ impl Batch<'_> {
         state::record_schema(db)
     }
 
+    /// A virtual table that is in use can outlive a table that it needs at its first use. This puts
+    /// every member into the state of one that has restarted.
+    fn reconnect_virtual_tables(&self) -> Result<()> {
+        // The savepoint comes first, because it makes FTS write what it has in memory.
+        self.db.execute_batch("SAVEPOINT _raft_end; PRAGMA writable_schema = RESET")
+    }
+
     /// Counts the violations of foreign keys, unless a key is so defined that it cannot be checked.
     fn orphans(&self) -> Result<Option<i64>> {
-        match schema::number(&self.db, "SELECT count(*) FROM pragma_foreign_key_check") {
+        match schema::number(&self.db, COUNT_ORPHANS) {
             Err(error) if deterministic_code(&error).is_some() => Ok(None),
             count => count.map(Some),
         }
@@ -163,7 +182,7 @@ impl Batch<'_> {
     fn reject(&mut self, author: Author, at: Position, error: rusqlite::Error) -> Result<Rejected> {
         let watch = self.guards.watch();
         let (broken, is_rolled_back) = (watch.broken, watch.is_rolled_back);
-        let may_exhaust = author == Author::Command && watch.traits.has_autoincrement;
+        let may_exhaust = watch.traits.has_autoincrement;
         drop(watch);
 
         // SQLite also says "full" when an AUTOINCREMENT has no next value. Only an attempt that
@@ -174,7 +193,9 @@ impl Batch<'_> {
             (Some(reason @ Rejected::HighestRowId), None) if is_full => (reason, true),
             (_, None) if is_full && may_exhaust && self.has_ample_pages()? => {
                 let has_spilled = std::mem::take(&mut self.findings.spills);
-                (broken.unwrap_or(Rejected::HighestRowId), !has_spilled)
+                // "Full" itself may roll back.
+                let earlier = broken.filter(|it| *it != Rejected::RolledBack);
+                (earlier.unwrap_or(Rejected::HighestRowId), !has_spilled)
             }
             (_, None) => return Err(error),
             (_, Some(code)) => {
@@ -183,6 +204,10 @@ impl Batch<'_> {
                     && code != ffi::SQLITE_CONSTRAINT_COMMITHOOK;
                 let is_certain =
                     !is_rolled_back || is_explained || !self.findings.doubted.insert(at);
+                // So does a full disk, which the repetition must not meet before its commit.
+                if !is_certain && author == Author::Command {
+                    self.findings.spills = false;
+                }
                 (broken.unwrap_or(Rejected::Sqlite(code)), is_certain)
             }
         };

@@ -17,6 +17,21 @@ const LOCK_WAIT: Duration = Duration::from_secs(3600);
 /// Number of prepared statements that a connection keeps: the service's, and a dozen of ours.
 const STATEMENTS: usize = 128;
 
+/// Writes more than the cache holds, for which SQLite needs a temporary file.
+const SPILL: &str = "PRAGMA temp_store = FILE; PRAGMA temp.cache_size = 10;
+    CREATE TEMP TABLE probe AS SELECT zeroblob(100000)";
+
+/// Fails if SQLite cannot write a temporary file. Only large migrations and restores need one, and
+/// without it, a migration in the log would stop every member at each start.
+pub(crate) fn check_temporary_files() -> Result<(), Error> {
+    Connection::open_in_memory()?.execute_batch(SPILL).map_err(|error| {
+        Error::File(format!(
+            "SQLite cannot write the temporary files that migrations and restores need ({error}); \
+             set SQLITE_TMPDIR to a writable directory on a disk, such as that of the database"
+        ))
+    })
+}
+
 /// A database, with the service's way to prepare a connection.
 #[derive(Clone)]
 pub(crate) struct File {

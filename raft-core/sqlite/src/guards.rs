@@ -198,7 +198,10 @@ impl Guards {
         if arguments.len() < first {
             return Ok(Value::Null);
         }
-        if arguments.get(first).is_none_or(|it| is(it, "subsec") || is(it, "subsecond")) {
+        // In place of a time, these modifiers mean "now". Both arguments of `timediff` are times.
+        let is_subsecond = |it: &ValueRef<'_>| is(it, "subsec") || is(it, "subsecond");
+        let has_modifiers = name != "timediff";
+        if has_modifiers && arguments.get(first).is_none_or(is_subsecond) {
             arguments.insert(first, "now".into());
         }
 
@@ -207,7 +210,7 @@ impl Guards {
             if is(argument, "localtime") || is(argument, "utc") {
                 return Err(self.refuse(Rejected::LocalTime));
             }
-            if is(argument, "now") {
+            if is(argument, "now") || (!has_modifiers && is_subsecond(argument)) {
                 *argument = ValueRef::Integer(self.ask_time(name)?.cast_signed());
                 *mark = "strftime('%Y-%m-%d %H:%M:%f', ? / 1000.0, 'unixepoch')";
             }

@@ -14,6 +14,7 @@
 use std::io::{self, BufReader, BufWriter, Read, Write};
 
 use rusqlite::Connection;
+use rusqlite::config::DbConfig;
 use rusqlite::types::ValueRef;
 
 use crate::bindings::parameter;
@@ -132,6 +133,8 @@ impl Writer<'_> {
 /// Sets up a connection for [`Image::load`], before its transaction. Rows arrive before their
 /// parents, and may be older than their checks.
 pub(crate) fn prepare_loading(db: &Connection) -> rusqlite::Result<()> {
+    // The service may have turned this on. It forbids the way in which virtual tables are loaded.
+    db.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, false)?;
     db.execute_batch("PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON")
 }
 

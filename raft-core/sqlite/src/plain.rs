@@ -62,6 +62,7 @@ impl<M: SqliteMachine> Store<M> {
             if !state::exists(&view)? {
                 return Err(Error::File("it is not the database of a node".into()));
             }
+            state::check_format(&view)?;
             Ok((State::read(&view)?.migrated, view))
         };
         let (migrated, view) = open().map_err(|error| error.at(database))?;
@@ -113,6 +114,7 @@ impl Source {
         // The file of a former member keeps its positions, log time and idempotency keys.
         let mut records = Vec::new();
         if state::exists(&view)? {
+            state::check_format(&view)?;
             let had = State::read(&view)?.migrated.number;
             if had != migrated.number {
                 let said = migrated.number;
@@ -141,26 +143,31 @@ impl Source {
     }
 }
 
-/// Builds the schema in an empty database, and names the objects that need a function or a
-/// collation which the service does not add.
+/// Builds the schema in an empty database, and names the objects that a node could not create or
+/// write to, such as those that need a function which the service does not add.
 fn missing_parts(view: &Connection, scratch: &Connection) -> rusqlite::Result<Vec<String>> {
     let mut objects = schema::objects(view)?;
     // These create the tables behind them.
     objects.sort_by_key(|it| it.kind != "virtual");
 
-    let (mut found, mut tables) = (Vec::new(), Vec::new());
+    let (mut found, mut tables, mut excused) = (Vec::new(), Vec::new(), Vec::new());
     for Object { kind, name, sql } in objects {
         if schema::has_table(scratch, &name)? && kind == "table" {
             continue;
         }
         match complaint(scratch.execute_batch(&sql).map(|()| None))? {
-            Some(why) if kind != "virtual" => found.push((name, why)),
+            // FTS4 may take its columns from a table that does not exist here yet.
+            Some(why) if kind == "virtual" && why.starts_with("no such table") => {
+                excused.push(format!("no such table: main.{name}").to_ascii_lowercase());
+            }
+            Some(why) => found.push((name, why)),
             None if kind == "table" => tables.push(name),
             _ => {}
         }
     }
 
-    // SQLite looks for the functions of defaults and triggers only when it compiles a write.
+    // SQLite looks at defaults, triggers and foreign keys only when it compiles a write.
+    let is_excused = |why: &str| excused.iter().any(|it| why.to_ascii_lowercase().ends_with(it));
     for table in tables {
         let (name, columns) = (quote(&table), schema::table(scratch, &table)?.stored.join(","));
         let writes = [
@@ -169,12 +176,17 @@ fn missing_parts(view: &Connection, scratch: &Connection) -> rusqlite::Result<Ve
             format!("DELETE FROM {name}"),
         ];
         let errors = writes.iter().filter_map(|sql| scratch.prepare(sql).err());
-        let missing = errors.map(|it| it.to_string()).find(|it| it.contains(" function"));
+        let missing = errors.map(|it| it.to_string()).find(|it| !is_excused(it));
         found.extend(missing.map(|why| (table, why)));
     }
 
-    let advice = "add functions and collations in `SqliteMachine::connect`";
-    Ok(found.iter().map(|(name, why)| format!("{name}: {why} ({advice})")).collect())
+    let describe = |(name, why): (String, String)| {
+        let parts = [" function", " collation", " module", " tokenizer"];
+        let can_be_added = parts.iter().any(|it| why.contains(it));
+        let advice = if can_be_added { " (add it in `SqliteMachine::connect`)" } else { "" };
+        format!("{name}: {why}{advice}")
+    };
+    Ok(found.into_iter().map(describe).collect())
 }
 
 impl OnDiskStateMachine for Source {

@@ -112,8 +112,10 @@ pub(crate) fn unlock(db: &Connection) -> Result<()> {
 
 /// Drops all objects of the service. Foreign keys must be off.
 pub(crate) fn clear(db: &Connection) -> Result<()> {
-    // A virtual table takes the tables behind it along.
-    for Object { kind, name, .. } in objects(db)?.iter().rev() {
+    // A virtual table goes first: it may need a view to open, and takes the tables behind it along.
+    let mut objects = objects(db)?;
+    objects.sort_by_key(|it| it.kind == "virtual");
+    for Object { kind, name, .. } in objects.iter().rev() {
         let kind = if kind == "virtual" { "table" } else { kind };
         db.execute_batch(&format!("DROP {kind} IF EXISTS {}", quote(name)))?;
     }

@@ -10,12 +10,14 @@ use crate::schema;
 pub(crate) const TABLES: [&str; 5] =
     ["_raft_records", "_raft_state", "_raft_schema", "_raft_zero", "_raft_sequence"];
 
+/// The layout of these tables. Every later one must keep the column `format` of `_raft_state`.
+const FORMAT: i64 = 1;
+
 const CREATE: &str = "
     CREATE TABLE _raft_records (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID;
-    CREATE TABLE _raft_state (commits, term, position, migrations, has_tables);
+    CREATE TABLE _raft_state (commits, term, position, migrations, has_tables, format);
     CREATE TABLE _raft_schema (name, sql);
     CREATE TABLE _raft_zero (id INTEGER PRIMARY KEY);
-    INSERT INTO _raft_state VALUES (0, 0, 0, 0, 0);
     INSERT INTO _raft_zero VALUES (0)";
 
 /// An empty table, with which every member has `sqlite_sequence`, also after a `VACUUM`.
@@ -108,8 +110,18 @@ pub(crate) fn exists(db: &Connection) -> Result<bool> {
     schema::has_table(db, "_raft_state")
 }
 
+/// Fails if a later release has written this database of a node. Call it before any other use.
+pub(crate) fn check_format(db: &Connection) -> Result<(), Error> {
+    let format = schema::number(db, "SELECT format FROM _raft_state")?;
+    if format == FORMAT {
+        return Ok(());
+    }
+    Err(Error::File(format!("the database has format {format}; open it with a newer program")))
+}
+
 pub(crate) fn create(db: &Connection) -> Result<()> {
     db.execute_batch(CREATE)?;
+    db.execute("INSERT INTO _raft_state VALUES (0, 0, 0, 0, 0, ?)", [FORMAT])?;
     db.execute_batch(CREATE_SEQUENCE)?;
     record_schema(db)
 }

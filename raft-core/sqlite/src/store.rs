@@ -18,7 +18,7 @@ use rusqlite::Connection;
 use tokio::sync::watch;
 
 use crate::error::{Error, Rejected};
-use crate::file::File;
+use crate::file::{self, File};
 use crate::image::{self, Image};
 use crate::machine::{Input, Kind, Migration, Seed, SqliteMachine, new_seed};
 use crate::schema;
@@ -61,12 +61,14 @@ impl<M: SqliteMachine> Store<M> {
     /// Opens the database of a member, or creates it. Blocks.
     ///
     /// # Errors
-    /// If it is a plain database, if another program has changed its schema, or if it has had more
-    /// migrations than this build knows. The file is not changed then.
+    /// If it is a plain database, if another program has changed its schema, if it has a later
+    /// format or more migrations than this build knows, or if SQLite cannot write temporary files.
+    /// The file is not changed then.
     pub fn open(path: impl AsRef<Path>) -> Result<Store<M>, Error> {
         const { assert!(!M::MIGRATIONS.is_empty(), "a service needs at least one migration") };
         let open = || {
             let file = File::new::<M>(path.as_ref())?;
+            file::check_temporary_files()?;
             let writer = Writer::open(&file)?;
             writer.state.migrated.check(M::MIGRATIONS.len())?;
             let progress = Progress { state: writer.state, ..Progress::default() };

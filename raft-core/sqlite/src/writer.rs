@@ -25,7 +25,8 @@ const SETTINGS: &str = "PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit =
 /// error it could ignore.
 const IN_MEMORY: &str = "PRAGMA cache_spill = OFF; PRAGMA temp_store = MEMORY";
 
-/// For migrations, which may change more than fits into memory.
+/// For migrations, which may change more than fits into memory. SQLite cannot change this within a
+/// transaction, so it also holds for the commands in their batch.
 const SPILLING: &str = "PRAGMA cache_spill = ON; PRAGMA temp_store = FILE";
 
 pub(crate) struct Writer {
@@ -44,7 +45,9 @@ impl Writer {
         let mut db =
             file.open(OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_CREATE)?;
         let is_new = !state::exists(&db)?;
-        if is_new && !schema::objects(&db)?.is_empty() {
+        if !is_new {
+            state::check_format(&db)?;
+        } else if !schema::objects(&db)?.is_empty() {
             return Err(Error::Unreplicated);
         }
 

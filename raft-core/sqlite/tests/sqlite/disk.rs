@@ -93,11 +93,16 @@ fn a_full_disk_rejects_no_command_even_if_apply_ignores_errors() {
                 .success()
         );
     };
-    for step in [sql(LARGE), careless(&[LARGE]), migration(2, LARGE)] {
+    let batches = [
+        [sql(SMALL), sql(LARGE)],
+        [sql(SMALL), careless(&[LARGE])],
+        [sql(SMALL), migration(2, LARGE)],
+        [migration(2, SMALL), careless(&[LARGE])],
+    ];
+    for steps in batches {
         mount("size=2m");
         let mut member = Member::<Script>::within(disk.path());
         assert_eq!(member.step(migration(1, SCHEMA)), Err(Rejected::Migrated));
-        let steps = [sql(SMALL), step];
         assert_fails(member.try_batch(&steps), "full");
 
         mount("remount,size=64m");
@@ -159,4 +164,21 @@ fn go_through_life(megabytes: u64) {
         .unwrap()
         .write_all(peak.as_bytes())
         .unwrap();
+}
+
+#[test]
+fn a_node_does_not_start_without_temporary_files() {
+    const NAME: &str = "disk::a_node_does_not_start_without_temporary_files";
+    if std::env::var_os("LACKS_TEMPORARY_FILES").is_some() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("node.db");
+        assert_fails(Store::<Script>::open(&path), "set SQLITE_TMPDIR");
+        return assert!(!path.exists());
+    }
+
+    // SQLite would pass over a read-only directory for the next one, so no file at all may grow.
+    let mut test = clean_command("sh");
+    test.args(["-c", r#"trap '' XFSZ; ulimit -f 0; exec "$0" --exact "$1""#]);
+    test.arg(this_test_program().get_program()).arg(NAME).env("LACKS_TEMPORARY_FILES", "1");
+    assert_one_passes(test);
 }

@@ -219,3 +219,52 @@ fn the_reasons_keep_their_numbers() {
     let encoded = all.map(|it| raft_core::command::codec::encode(&it).unwrap()).concat();
     assert_eq!(encoded, [0, 2, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
 }
+
+#[test]
+fn subsec_is_log_time_in_both_arguments_of_timediff() {
+    // Older versions of SQLite lack the function.
+    if rusqlite::version_number() < 3_043_000 {
+        return;
+    }
+    let is = |text: &str, rows: &str| (sql(text), Ok(rows.to_owned()));
+    let cases = [
+        is("SELECT timediff('2001-09-11', 'subsec')", "-0000-00-00 01:46:40.123"),
+        is("SELECT timediff('SubSecond', '2001-09-12')", "+0000-00-00 01:46:40.123"),
+    ];
+    check("", &cases);
+
+    let schema = "CREATE TABLE t (at); CREATE INDEX age ON t (timediff('2000-01-01', at))";
+    check(schema, &[(sql("INSERT INTO t VALUES ('subsec')"), Err(IndexedTime))]);
+}
+
+#[test]
+fn a_migration_that_exhausts_a_sequence_stops_no_node() {
+    let schema = format!(
+        "CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT, name UNIQUE);
+         INSERT INTO a (name) VALUES ('one'); INSERT OR IGNORE INTO a VALUES ({HIGHEST} - 1, 'one')"
+    );
+    let insert = "INSERT OR IGNORE INTO a (name) VALUES ('one'), ('two')";
+    let rows = (sql("SELECT * FROM a"), Ok("1|one".into()));
+    check(&schema, &[(migration(2, insert), Err(HighestRowId)), rows]);
+    check("", &[(migration(2, &format!("{schema}; {insert}")), Err(HighestRowId))]);
+}
+
+#[test]
+fn a_migration_finds_virtual_tables_as_after_a_restart() {
+    let schema = "CREATE TABLE t (text); CREATE VIRTUAL TABLE f USING fts4(content='t');
+        CREATE VIRTUAL TABLE g USING fts5(text); INSERT INTO g VALUES ('first')";
+    let search = || (sql("SELECT count(*) FROM f WHERE f MATCH 'a'"), Ok("0".into()));
+    let both = migration(2, "DROP TABLE t; DROP TABLE f");
+    let cases = [
+        search(),
+        (migration(2, "SELECT * FROM f; DROP TABLE t"), Err(Unsupported)),
+        search(),
+        (both.clone(), Err(Sqlite(ffi::SQLITE_ERROR))),
+        (sql("INSERT INTO g VALUES ('second')"), done()),
+        (migration(2, "INSERT INTO g VALUES ('third'); DROP TABLE f; DROP TABLE t"), Err(Migrated)),
+        (sql("INSERT INTO g VALUES ('fourth')"), done()),
+        (sql("SELECT count(*) FROM g('first OR second OR third OR fourth')"), Ok("4".into())),
+    ];
+    check(schema, &cases);
+    assert_eq!(Member::with(schema).restart().step(both), Err(Sqlite(ffi::SQLITE_ERROR)));
+}

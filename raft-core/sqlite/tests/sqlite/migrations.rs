@@ -84,3 +84,12 @@ fn a_failed_migration_changes_nothing_and_a_corrected_one_follows() {
     assert_eq!(member.step(migration(2, harmless)), Err(Migrated));
     assert_eq!(member.ask("INSERT INTO u DEFAULT VALUES"), "");
 }
+
+#[test]
+fn a_migration_may_not_take_away_the_key_of_a_parent() {
+    let mut member = Member::with(FAMILY);
+    let rebuild = "CREATE TABLE new (id); INSERT INTO new SELECT id FROM p; DROP TABLE p;
+        ALTER TABLE new RENAME TO p";
+    assert_eq!(member.step(migration(2, rebuild)), Err(Sqlite(ffi::SQLITE_ERROR)));
+    assert_eq!(member.ask("INSERT INTO c VALUES (1)"), "");
+}

@@ -3,12 +3,14 @@
 use std::fs;
 use std::path::Path;
 
+use raft_core::Context;
 use raft_core::state_machine::OnDiskStateMachine as _;
-use raft_core_sqlite::{Error, Store};
-use rusqlite::Connection;
+use raft_core_sqlite::{Error, Rejected, SqliteMachine, Store};
+use rusqlite::config::DbConfig;
 use rusqlite::functions::FunctionFlags;
+use rusqlite::{Connection, Transaction};
 
-use crate::script::{Member, Script, assert_fails, migration, query};
+use crate::script::{Command, Member, Script, assert_fails, migration, query};
 
 /// Has one of everything that an image must keep.
 const RICH: &str = r#"
@@ -49,7 +51,7 @@ pub(crate) fn content(path: &Path) -> Vec<String> {
 
 fn plain(path: &Path, sql: &str) {
     let mut db = Connection::open(path).unwrap();
-    <Script as raft_core_sqlite::SqliteMachine>::connect(&mut db).unwrap();
+    Script::connect(&mut db).unwrap();
     db.create_scalar_function("unknown", 1, FunctionFlags::SQLITE_DETERMINISTIC, |_| Ok(0))
         .unwrap();
     db.execute_batch(sql).unwrap();
@@ -177,4 +179,82 @@ fn a_cut_foreign_or_newer_image_is_refused_and_changes_nothing() {
         assert_fails(member.store.restore(&mut &changed[..], &[]), words);
     }
     assert!((member.image(), member.store.records().unwrap()) == before);
+}
+
+/// Turns on SQLite's defensive mode.
+struct Defensive;
+
+impl SqliteMachine for Defensive {
+    type Command = Command;
+    type Reply = String;
+
+    const MIGRATIONS: &[&str] = Script::MIGRATIONS;
+
+    fn apply(db: &Transaction, command: Command, at: &Context) -> rusqlite::Result<String> {
+        Script::apply(db, command, at)
+    }
+
+    fn connect(db: &mut Connection) -> rusqlite::Result<()> {
+        db.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
+        Script::connect(db)
+    }
+}
+
+#[test]
+fn virtual_tables_are_restored_and_exported_in_defensive_mode() {
+    let [mut member, mut restored] =
+        [(); 2].map(|()| Member::<Defensive>::within(&std::env::temp_dir()));
+    assert_eq!(member.step(migration(1, RICH)), Err(Rejected::Migrated));
+    restored.follow(&mut member);
+    assert!(restored.image() == member.image());
+
+    let exported = member.beside("exported.db");
+    Store::<Defensive>::export(&restored.path, &exported).unwrap();
+    assert_eq!(content(&exported), content(&member.path));
+    Store::<Defensive>::import(&exported, 1, member.beside("backup")).unwrap();
+}
+
+#[test]
+fn a_virtual_table_on_a_view_is_replaced_by_a_restore() {
+    let schema = "CREATE TABLE t (text); CREATE VIEW v AS SELECT rowid, text FROM t;
+        CREATE VIRTUAL TABLE f USING fts4(content='v')";
+    let (mut member, mut other) = (Member::with(schema), Member::with(schema));
+    member.follow(&mut other);
+    assert!(member.image() == other.image());
+    member.store.reset().unwrap();
+    assert!(!member.store.holds_data().unwrap());
+}
+
+#[test]
+fn an_import_names_the_tables_that_would_reject_all_writes() {
+    let directory = tempfile::tempdir().unwrap();
+    let [source, backup] = ["source.db", "backup"].map(|name| directory.path().join(name));
+    plain(
+        &source,
+        "CREATE TABLE fine (text); CREATE VIRTUAL TABLE fine_words USING fts4(content='fine');
+         CREATE TRIGGER fill AFTER INSERT ON fine
+         BEGIN INSERT INTO Fine_Words (docid, text) VALUES (new.rowid, new.text); END;
+         CREATE TABLE orphan (n REFERENCES gone (id));
+         CREATE TABLE loose (n); CREATE TABLE child (n REFERENCES loose (n));
+         CREATE VIRTUAL TABLE words USING fts5(text, content='fine', tokenize='porter');
+         PRAGMA writable_schema = ON;
+         UPDATE sqlite_schema SET sql = replace(sql, 'porter', 'absent') WHERE name = 'words'",
+    );
+    let error = Store::<Script>::import(&source, 1, &backup).unwrap_err().to_string();
+    for name in ["orphan", "child", "words"] {
+        assert!(error.contains(&format!("\n- {name}: ")), "{name} in {error}");
+    }
+    assert!(!error.contains("\n- fine"), "{error}");
+}
+
+#[test]
+fn a_file_has_the_first_format_and_a_later_one_is_refused() {
+    let member = Member::with("CREATE TABLE t (n)");
+    let db = member.outside();
+    assert_eq!(query(&db, "SELECT * FROM _raft_state").unwrap(), "1|1|1|1|1|1");
+    db.execute_batch("UPDATE _raft_state SET format = 2").unwrap();
+
+    assert_fails(Store::<Script>::open(&member.path), "has format 2");
+    assert_fails(Store::<Script>::export(&member.path, member.beside("plain")), "has format 2");
+    assert_fails(Store::<Script>::import(&member.path, 1, member.beside("backup")), "has format 2");
 }
