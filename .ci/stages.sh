@@ -506,10 +506,16 @@ stage_host() {
 # The long tests of raft-core-sqlite, and its oldest rusqlite on the SQLite of the system.
 stage_sqlite() {
   need_compiler
-  [[ -f ${CHINOOK_DB:-} ]] || missing "the Chinook database in CHINOOK_DB; see raft-core/sqlite/tests/sqlite/chinook.rs"
   [[ -f /usr/include/sqlite3.h ]] || install_packages libsqlite3-dev || missing libsqlite3-dev
-  CHINOOK_DB=$(realpath "$CHINOOK_DB") run_ignored sqlite
+  run_ignored sqlite
   raft-core/sqlite/test-versions.sh
+}
+
+# A public database, which the repository does not contain, on a cluster of raft-core-sqlite.
+stage_chinook() {
+  need_compiler
+  [[ -f ${CHINOOK_DB:-} ]] || missing "the Chinook database in CHINOOK_DB; see raft-core/sqlite/tests/sqlite/chinook.rs"
+  CHINOOK_DB=$(realpath "$CHINOOK_DB") run_ignored chinook
 }
 
 # Arm Linux, macOS and Windows, as far as Linux on x86 can check them.

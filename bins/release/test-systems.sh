@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks macOS and Windows as far as Linux can. docs/using/install.md says what that shows.
 #
-#   bins/release/test-systems.sh macos     type-checks all but tests, simulation and benches
+#   bins/release/test-systems.sh macos     type-checks all but tests, simulation, benches and SQLite
 #   bins/release/test-systems.sh windows   builds the public crates, and runs them under Wine
 #
 # The first needs `rustup target add aarch64-apple-darwin`. The second needs MinGW, Wine, and the
@@ -16,9 +16,10 @@ export CARGO_TARGET_DIR CARGO_PROFILE_DEV_DEBUG=false
 macos() {
   local target=aarch64-apple-darwin crypto
   # Compiling C needs Apple's headers. These settings replace the two build scripts that would.
+  # That of SQLite, which the example of raft-core-sqlite bundles, also writes Rust, so it cannot be replaced.
   crypto=target.$target.aws_lc_$(cargo pkgid aws-lc-sys | sed 's/.*@//; s/\./_/g')
   cargo check --locked --keep-going --target "$target" --workspace --lib --bins --examples \
-    --exclude=telegraph-{benches,compatibility,features,system-tests} --exclude raft-core-sim \
+    --exclude=telegraph-{benches,compatibility,features,system-tests} --exclude=raft-core-{sim,sqlite} \
     --config "$crypto.rustc-cfg=['universal', 'aws_lc_has_native_private_seed']" \
     --config "$crypto.include=''" --config "target.$target.mimalloc.include_dir=''"
 }

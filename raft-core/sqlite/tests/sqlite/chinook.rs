@@ -42,7 +42,7 @@ struct Site {
 }
 
 #[test]
-#[ignore = "needs the Chinook database in CHINOOK_DB: .ci/run sqlite"]
+#[ignore = "needs the Chinook database in CHINOOK_DB: .ci/run chinook"]
 fn chinook_equals_a_plain_database_after_kills_an_upgrade_and_a_restore() {
     if let Ok(command) = env::var("SHOP_COMMAND") {
         return be_the_shop(&command);
