@@ -111,11 +111,8 @@ fn now_is_log_time_also_in_defaults_and_triggers() {
             "SELECT date('NOW'), date(x'6e6f77'), date('now' || char(0) || 'x')",
             &["2001-09-14"; 3].join("|"),
         ),
-        is("SELECT datetime('subsec'), date('now', 'unixepoch')", "2001-09-15 01:46:40.123|NULL"),
-        is(
-            "SELECT date(timediff('now', '2001-09-15')) IS NULL, julianday() - 2452168 > 0.57",
-            "1|1",
-        ),
+        is("SELECT julianday() - 2452167 BETWEEN 0.574 AND 0.575", "1"),
+        is("SELECT date('now', 'unixepoch')", "NULL"),
         is(
             "SELECT date('2020-02-28', '+2 days'), date('never'), strftime()",
             "2020-03-01|NULL|NULL",
@@ -125,6 +122,12 @@ fn now_is_log_time_also_in_defaults_and_triggers() {
         (careless(&["SELECT datetime('2020-01-01', 'UTC')"]), Err(LocalTime)),
     ];
     check(schema, &cases);
+
+    // Older versions of SQLite lack these two.
+    if rusqlite::version_number() >= 3_043_000 {
+        let newer = "SELECT datetime('subsec'), timediff('now', '2001-09-11')";
+        check("", &[is(newer, "2001-09-11 01:46:40.123|+0000-00-00 01:46:40.123")]);
+    }
 }
 
 #[test]

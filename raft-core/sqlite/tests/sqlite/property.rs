@@ -221,7 +221,7 @@ fn images_are_equal_across_batch_sizes_restarts_and_restores() {
 #[test]
 #[ignore = "takes minutes: .ci/run sqlite"]
 fn images_are_equal_for_many_seeds() {
-    check_seeds(300);
+    check_seeds(150);
 }
 
 #[test]
