@@ -514,7 +514,13 @@ stage_sqlite() {
 # A public database, which the repository does not contain, on a cluster of raft-core-sqlite.
 stage_chinook() {
   need_compiler
-  [[ -f ${CHINOOK_DB:-} ]] || missing "the Chinook database in CHINOOK_DB; see raft-core/sqlite/tests/sqlite/chinook.rs"
+  if [[ ! -v CHINOOK_DB ]]; then
+    local name=Chinook_Sqlite_AutoIncrementPKs.sqlite
+    local folder=https://raw.githubusercontent.com/lerocha/chinook-database/master/ChinookDatabase/DataSources
+    CHINOOK_DB=$tools/$name
+    curl --fail --silent --location --create-dirs --output "$CHINOOK_DB" "$folder/$name" || rm -f "$CHINOOK_DB"
+  fi
+  [[ -f $CHINOOK_DB ]] || missing "the Chinook database in CHINOOK_DB; see raft-core/sqlite/tests/sqlite/chinook.rs"
   CHINOOK_DB=$(realpath "$CHINOOK_DB") run_ignored chinook
 }
 
