@@ -3,6 +3,7 @@
 
 pub mod doctor;
 pub mod events;
+pub mod leftovers;
 pub mod overview;
 pub mod particulars;
 pub mod roster;

@@ -8,6 +8,7 @@
 //!
 //! To restore a moment, `choice.rs` chooses the history, `shelf.rs` a backup in it, and `rewind.rs`
 //! joins that with its pieces into an ordinary backup. `trial.rs` loads one into a temporary node.
+//! Before a recovery, `reach.rs` says whether a restore would lose less.
 
 #[cfg(feature = "s3")]
 mod answer;
@@ -39,6 +40,7 @@ pub mod moment;
 pub(crate) mod output;
 mod piece;
 pub mod plan;
+pub mod reach;
 pub(crate) mod refusal;
 pub mod request;
 pub mod restore;

@@ -12,25 +12,27 @@ mod system;
 use std::future::pending;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use raft_core::error::{BootstrapError, StopReason};
 use raft_core::offline::error::OfflineError;
 use raft_core::{Config, Node, Tls};
+use raft_core_metrics::Page;
 use rustls::ServerConfig;
 use telegraph_proto::admin::{Check, ManagerStatus};
 use tokio::net::UnixListener;
 use tokio::sync::SetOnce;
 use tokio::task::coop::unconstrained;
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tonic::Request;
 use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::UdsConnectInfo;
 
-use crate::admin::rivals::Neighbourhood;
+use crate::admin::rivals::{Neighbourhood, rivals_of};
 use crate::admin::status::{self, Describe};
 use crate::admin::{departure, observations, socket};
 use crate::backup::plan::{BackupPlan, WATCH};
@@ -43,6 +45,9 @@ use crate::tasks::Tasks;
 
 /// Name of the task that serves the socket.
 pub const ADMIN_SOCKET: &str = "admin-socket";
+
+/// Time between two searches for another cluster.
+const RIVAL_PAUSE: Duration = Duration::from_secs(15);
 
 /// What differs between the nodes of the programs.
 #[derive(Debug)]
@@ -92,6 +97,8 @@ pub struct Life {
     pub quorum_timeout: Duration,
     hooks: &'static Hooks,
     neighbourhood: Neighbourhood,
+    /// Nodes of other clusters that have answered the last search.
+    rival_nodes: AtomicUsize,
     /// Tells the others that this node stops as soon as they can do without it.
     stop_requested: AtomicBool,
     refusal: SetOnce<Arc<BootstrapError>>,
@@ -117,6 +124,7 @@ impl Life {
             quorum_timeout,
             hooks,
             neighbourhood: Neighbourhood::of(config),
+            rival_nodes: AtomicUsize::new(0),
             stop_requested: AtomicBool::new(false),
             refusal: SetOnce::new(),
         })
@@ -140,6 +148,32 @@ impl Life {
         };
         let forming = self.tasks.stop.clone().run_until_cancelled_owned(forming);
         self.tasks.spawn_vital("formation", forming.map(drop));
+        self.tasks.spawn("rival-search", Arc::clone(self).count_rivals());
+    }
+
+    /// Only counts them. If one cluster stopped another, a trial restore could stop production.
+    async fn count_rivals(self: Arc<Self>) {
+        loop {
+            sleep(RIVAL_PAUSE).await;
+            let limit = status::answer_timeout(&self.node);
+            let mut addresses = self.neighbourhood.nearby(limit).await;
+
+            // A healthy cluster thus opens no connection for this.
+            for record in self.node.members().iter() {
+                addresses.remove(&record.member.address);
+            }
+            let rivals = rivals_of(&self.node, &addresses, limit).await;
+            let count = rivals.iter().map(|it| it.addresses.len()).sum();
+            self.rival_nodes.store(count, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns the metrics that every program has under the same names.
+    pub fn node_metrics(&self) -> String {
+        let mut page = Page::new("raft_");
+        let help = "Nodes of other clusters that have answered this node's last search.";
+        page.gauge("rival_nodes", "", help, self.rival_nodes.load(Ordering::Relaxed));
+        self.node.metrics() + &page.finish()
     }
 
     /// Makes the scheduled backups. The names of plain files begin with `name`.

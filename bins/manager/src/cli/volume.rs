@@ -13,7 +13,7 @@ use raft_core_ops::backup::source::{IdentityFlag, Input};
 use raft_core_ops::backup::{bundle, transfer};
 use raft_core_ops::commands::restore::CompareArgs;
 use telegraph_service::operator::particulars::MANAGER;
-use telegraph_service::operator::{survivors, volume};
+use telegraph_service::operator::{leftovers, survivors, volume};
 use tokio::net::TcpListener;
 
 use crate::print;
@@ -25,6 +25,9 @@ pub(crate) enum VolumeCommand {
     Describe {
         /// Data directories.
         directories: Vec<PathBuf>,
+        /// Also print the members that a serving manager knows, for `judge`.
+        #[arg(long)]
+        members: bool,
     },
     /// Read such lines from the standard input, and print the one with the newest data.
     Choose {
@@ -34,6 +37,19 @@ pub(crate) enum VolumeCommand {
         /// Choose only among the lines that have this word.
         #[arg(long, value_name = "WORD")]
         from: Option<String>,
+    },
+    /// Read such lines, each after the id and the name of its host. Print those directories of one
+    /// host that would not join the cluster on the others.
+    Judge {
+        /// Id of that host.
+        host: String,
+    },
+    /// Print the arguments of a restore that reaches further than a directory, if there is one.
+    Newer {
+        /// Data directory.
+        directory: PathBuf,
+        /// A directory or an s3:// URL with backups.
+        location: PathBuf,
     },
     /// Move the data of stopped managers into subfolders.
     Reset {
@@ -100,14 +116,22 @@ pub(crate) enum VolumeCommand {
 
 pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
     match command {
-        VolumeCommand::Describe { directories } => {
+        VolumeCommand::Describe { directories, members } => {
             for directory in directories {
-                describe(&directory).await;
+                describe(&directory, members).await;
             }
         }
         VolumeCommand::Choose { for_recovery, from } => {
             let lines = io::read_to_string(io::stdin())?;
             print::line(survivors::choose(&lines, from.as_deref(), for_recovery)?);
+        }
+        VolumeCommand::Judge { host } => {
+            let lines = io::read_to_string(io::stdin())?;
+            leftovers::judge(&lines, &host).iter().for_each(|it| print::line(it));
+        }
+        VolumeCommand::Newer { directory, location } => {
+            let restore = Box::pin(survivors::better_restore(&directory, &location)).await?;
+            restore.iter().for_each(|it| print::line(it));
         }
         VolumeCommand::Reset { directories, restored } => {
             for directory in directories {
@@ -145,9 +169,14 @@ pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-async fn describe(directory: &Path) {
+async fn describe(directory: &Path, with_members: bool) {
     let name = directory.file_name().unwrap_or_default().display();
-    match survivors::describe(directory).await {
+    let described = if with_members {
+        leftovers::describe(directory).await
+    } else {
+        survivors::describe(directory).await
+    };
+    match described {
         Ok(Some(found)) => print::line(&format!("{name} {found}")),
         Ok(None) => {}
         Err(error) => print::line(&format!("{name} {error:#}: it is UNUSABLE")),

@@ -210,7 +210,7 @@ pub(crate) fn render(edge: &Edge) -> Result<String, ApiError> {
         page.counter(name, "", help, value);
     }
     expose_trust(edge, &mut page)?;
-    Ok(api.node.metrics() + &page.finish())
+    Ok(edge.life.node_metrics() + &page.finish())
 }
 
 fn expose_trust(edge: &Edge, page: &mut Page) -> Result<(), ApiError> {

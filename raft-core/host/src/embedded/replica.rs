@@ -66,7 +66,7 @@ impl Replica {
         }
 
         add_own(&mut page);
-        self.node.metrics() + &page.finish()
+        self.node_metrics() + &page.finish()
     }
 
     pub(crate) fn describe(&self) -> ManagerStatus {

@@ -8,7 +8,7 @@ use std::{fmt, io};
 use futures_util::future::join_all;
 use hyper_util::rt::TokioIo;
 use raft_core::membership::ClusterId;
-use raft_core::{Config, Position, Tls};
+use raft_core::{Config, Node, Position, Tls};
 use raft_core_discovery::Discovery;
 use raft_core_rpc::tls::CallerTls;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
@@ -84,6 +84,23 @@ impl Neighbourhood {
         }
         addresses
     }
+}
+
+/// Returns the clusters at some addresses that are not that of a node.
+pub(crate) async fn rivals_of(
+    node: &Node,
+    addresses: &BTreeSet<String>,
+    limit: Duration,
+) -> Vec<Rival> {
+    // A node without a cluster is about to join the one that answers.
+    if node.status().voters.is_empty() {
+        return Vec::new();
+    }
+
+    let tls = node.watch_tls().borrow().clone();
+    let mut clusters = survey(addresses, tls.as_ref(), limit).await.clusters;
+    clusters.retain(|it| it.id != node.cluster_id());
+    clusters
 }
 
 /// Asks all addresses at once whose they are. One that accepts no connection within `limit` counts

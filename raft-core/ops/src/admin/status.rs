@@ -11,7 +11,7 @@ use telegraph_proto::admin::{
 use tokio::time::{Instant, timeout};
 
 use crate::admin::observations::hold;
-use crate::admin::rivals::{Neighbourhood, RIVAL, Rival, survey};
+use crate::admin::rivals::{Neighbourhood, RIVAL, rivals_of};
 use crate::clock::unix_ms;
 use crate::program::Program;
 
@@ -93,16 +93,14 @@ pub async fn describe_with_rivals(
     describe: Describe<'_>,
     neighbourhood: &Neighbourhood,
 ) -> ClusterStatus {
-    let tls = node.watch_tls().borrow().clone();
     let limit = answer_timeout(node);
-    let surveying = async { survey(&neighbourhood.nearby(limit).await, tls.as_ref(), limit).await };
+    let surveying = async { rivals_of(node, &neighbourhood.nearby(limit).await, limit).await };
     let (mut cluster, found) = tokio::join!(describe_all(node, describe), surveying);
-    // A node without a cluster is about to join the one that answers.
-    let is_rival = |it: &&Rival| !cluster.cluster_id.is_empty() && it.id != node.cluster_id();
-    let rivals = Vec::from_iter(found.clusters.iter().filter(is_rival).map(|rival| {
+    let rivals = Vec::from_iter(found.iter().map(|rival| {
         let detail = format!(
             "another {rival}. Two clusters may both take writes: compare `status` on both, decide \
-             which to keep, then stop the other and empty its data directories"
+             which to keep, then stop the other and move its data directories aside. Follow \
+             docs/operating/runbook.md#two-clusters-answer"
         );
         Check { name: RIVAL.into(), is_met: false, detail }
     }));
@@ -114,7 +112,7 @@ pub async fn describe_with_rivals(
 }
 
 /// A call on a new connection takes three round trips.
-fn answer_timeout(node: &Node) -> Duration {
+pub(crate) fn answer_timeout(node: &Node) -> Duration {
     ANSWER_TIMEOUT.max(node.max_round_trip() * 4)
 }
 

@@ -72,6 +72,11 @@ impl History {
         history
     }
 
+    /// Returns whether the cluster with these marks has made it, and nobody has given it up.
+    pub(super) fn is_current_for(&self, marks: &BTreeSet<String>) -> bool {
+        !self.marks.is_disjoint(marks) && !self.is_closed && !self.is_abandoned
+    }
+
     pub(super) fn log_folder(&self) -> String {
         format!("{}log/", self.folder)
     }

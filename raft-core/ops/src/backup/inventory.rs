@@ -15,6 +15,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::NaiveDateTime;
+use raft_core::membership::ClusterId;
 use raft_core::{Node, Position};
 use sha2::{Digest as _, Sha256};
 
@@ -88,9 +89,17 @@ pub(super) fn is_mark(text: &str) -> bool {
 
 /// Returns the marks of this node and the other members.
 pub(crate) fn marks(node: &Node) -> BTreeSet<String> {
-    let cluster = Sha256::new_with_prefix(node.cluster_id().as_bytes());
     let members = node.members();
     let incarnations = members.iter().filter_map(|it| it.incarnation).chain([node.incarnation()]);
+    marks_of(node.cluster_id(), incarnations)
+}
+
+/// Returns the marks of the data directories of a cluster that have these random ids.
+pub(super) fn marks_of(
+    cluster_id: ClusterId,
+    incarnations: impl Iterator<Item = [u8; 16]>,
+) -> BTreeSet<String> {
+    let cluster = Sha256::new_with_prefix(cluster_id.as_bytes());
     let hashes = incarnations.map(|it| cluster.clone().chain_update(it).finalize());
     hashes.map(|hash| hex::encode(&hash[..MARK_BYTES])).collect()
 }

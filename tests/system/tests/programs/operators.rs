@@ -10,4 +10,5 @@ mod histories;
 mod lost_volumes;
 mod offsite;
 mod panicking_log;
+mod recoveries;
 mod site;

@@ -195,13 +195,24 @@ impl Site {
             let output = client.output().unwrap();
             return assert!(output.status.success(), "{}", shown(&output));
         }
-        let ca = fs::read(self.path("certs/ca.pem")).unwrap();
-        let tls = raft_core_ops::certs::tls::client_config(&ca).unwrap();
-        let client = reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy();
-        let request = client.build().unwrap().post(format!("{scheme}://{address}/v1/commands"));
+        let request = self.client().post(format!("{scheme}://{address}/v1/commands"));
         let request = request.header("content-type", "application/json").timeout(PATIENCE);
         let request = request.body(format!(r#"{{"Buy": {{"name": "{name}"}}}}"#));
         let sent = tokio::runtime::Runtime::new().unwrap().block_on(async { request.send().await });
         assert_eq!(sent.unwrap().status(), 200);
+    }
+
+    /// Returns the metrics of `n0`.
+    pub(super) fn metrics(&self) -> String {
+        let url = format!("https://{}/metrics", self.rest[0]);
+        let fetching =
+            async { self.client().get(url).timeout(PATIENCE).send().await?.text().await };
+        tokio::runtime::Runtime::new().unwrap().block_on(fetching).unwrap()
+    }
+
+    fn client(&self) -> reqwest::Client {
+        let ca = fs::read(self.path("certs/ca.pem")).unwrap();
+        let tls = raft_core_ops::certs::tls::client_config(&ca).unwrap();
+        reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy().build().unwrap()
     }
 }

@@ -1,0 +1,140 @@
+//! Judges the data directories of a machine that returns, before its managers start.
+//!
+//! Each line is `MACHINE_ID MACHINE MANAGER`, followed by what [`describe`] returns.
+
+use std::fmt;
+use std::path::Path;
+
+use anyhow::Result;
+use raft_core::offline::contents::CLOCK_TERM_MIN;
+use raft_core_ops::admin::query::ANSWER_TIMEOUT;
+
+use crate::operator::particulars::node_at;
+use crate::operator::survivors::{self, SERVING, Survivor};
+
+/// Beginning of the word that lists the members of a serving manager's cluster.
+const MEMBERS: &str = "members=";
+
+/// What is known of a directory whose manager would not join the serving cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Verdict {
+    /// The serving cluster proves that its data is no longer wanted.
+    Abandoned,
+    /// Its data may be the better one, so only the operator can give it up.
+    Foreign,
+    /// There is no cluster to compare it with.
+    Unknown,
+}
+
+/// Works like [`survivors::describe`], and puts the members in front if the manager serves.
+pub async fn describe(data_dir: &Path) -> Result<Option<String>> {
+    let found = survivors::describe(data_dir).await?;
+    let Some(serving) = found.as_ref().filter(|it| it.starts_with(SERVING)) else {
+        return Ok(found);
+    };
+
+    let cluster = node_at(data_dir, ANSWER_TIMEOUT).cluster().await?;
+    let names = Vec::from_iter(cluster.members.into_iter().map(|it| it.name));
+    Ok(Some(format!("{MEMBERS}{} {serving}", names.join(","))))
+}
+
+/// Returns `VERDICT MANAGER REASON` for each directory of a machine that would not join the cluster
+/// which serves on the other machines.
+#[must_use]
+pub fn judge(lines: &str, machine_id: &str) -> Vec<String> {
+    let (own, others): (Vec<&str>, Vec<&str>) =
+        lines.lines().partition(|line| line.split(' ').next() == Some(machine_id));
+    let all = others.into_iter().filter_map(Survivor::parse);
+    let serving = Vec::from_iter(all.filter(|it| it.state == SERVING));
+    let newest = serving.iter().max_by_key(|it| it.last);
+    let witness = newest.filter(|newest| serving.iter().all(|it| it.cluster == newest.cluster));
+
+    let mut findings = Vec::new();
+    for line in own {
+        let Some(name) = line.split(' ').nth(2) else { continue };
+        if let Some((verdict, reason)) = objection(name, Survivor::parse(line), witness) {
+            findings.push(format!("{verdict} {name} {reason}"));
+        }
+    }
+    findings
+}
+
+fn objection(
+    name: &str,
+    data: Option<Survivor<'_>>,
+    witness: Option<&Survivor<'_>>,
+) -> Option<(Verdict, String)> {
+    let Some(witness) = witness else {
+        let reason = "has data, and no single cluster serves on other hosts to compare it with";
+        return Some((Verdict::Unknown, reason.into()));
+    };
+    let Some(Survivor { cluster, last, .. }) = data else {
+        return Some((Verdict::Foreign, "has data that cannot be read".into()));
+    };
+
+    if cluster == witness.cluster {
+        // If another member has taken its name, a manager sets its data aside by itself.
+        let members = witness.line.split(' ').find_map(|word| word.strip_prefix(MEMBERS))?;
+        let is_member = members.split(',').any(|member| member == name);
+        return (!is_member).then(|| (Verdict::Abandoned, "was removed from the cluster".into()));
+    }
+
+    // Only a restore or a recovery takes a term from the clock, and both give up all older data. A
+    // cluster that has begun empty proves nothing, because this may be the data that it lacks.
+    let found = format!("has data of cluster {cluster} up to {last}");
+    let serving = witness.cluster;
+    if witness.last.term >= CLOCK_TERM_MIN && witness.last.term > last.term {
+        return Some((Verdict::Abandoned, format!("{found}, which {serving} has replaced")));
+    }
+    Some((Verdict::Foreign, format!("{found}, while {serving} serves on other hosts")))
+}
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Verdict::Abandoned => "abandoned",
+            Verdict::Foreign => "foreign",
+            Verdict::Unknown => "unknown",
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RECOVERED: &str = "2 b m-2 members=m-2,m-3 serving T1800000000002-I50 new";
+
+    fn verdict(own: &str, others: &str) -> String {
+        let findings = judge(&format!("1 a {own}\n{others}\n"), "1");
+        findings.iter().filter_map(|it| it.split(' ').next()).collect()
+    }
+
+    #[test]
+    fn only_a_later_restore_or_a_removal_proves_that_data_is_abandoned() {
+        for (own, expected) in [
+            ("m-1 stopped T5-I900 old", "abandoned"),
+            ("m-2 members=m-2 serving T1700000000005-I900 old", "abandoned"),
+            ("m-1 stopped T1800000000001-I40 new", "abandoned"),
+            ("m-3 stopped T1800000000001-I40 new", ""),
+            ("m-1 stopped T1900000000000-I9 later", "foreign"),
+            ("m-1 the log is damaged: it is UNUSABLE", "foreign"),
+        ] {
+            assert_eq!(verdict(own, RECOVERED), expected, "{own}");
+        }
+        assert!(judge(RECOVERED, "1").is_empty());
+    }
+
+    #[test]
+    fn a_cluster_proves_nothing_if_it_began_empty_does_not_serve_or_has_a_rival() {
+        let two = format!("{RECOVERED}\n3 c m-4 members=m-4 serving T5-I900 old");
+        for (others, expected) in [
+            ("2 b m-2 members=m-2 serving T9-I50 empty", "foreign"),
+            ("2 b m-2 running T1800000000002-I50 new", "unknown"),
+            (&two, "unknown"),
+            ("", "unknown"),
+        ] {
+            assert_eq!(verdict("m-1 stopped T5-I900 old", others), expected, "{others}");
+        }
+    }
+}
