@@ -409,7 +409,10 @@ stage_swarm_hosts() {
 
 # The other layouts on several engines, and stacks whose voters have left their data.
 stage_swarm_layouts() {
-  drill_hosts two_hosts one_host tutorial
+  conda_tool minio 2025.01.20 minio-server
+  unpack docker-registry
+  PATH=$PATH:$tools/docker-registry/usr/bin
+  drill_hosts two_hosts from_file one_host tutorial
 }
 
 stage_live_alerts() {

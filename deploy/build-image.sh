@@ -7,6 +7,7 @@
 #   deploy/build-image.sh --in-docker        without a Rust toolchain, but with a registry
 #
 # --tag TAG names the images (default: the version, and `latest`); --quick skips the measurements.
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source deploy/common.sh
@@ -24,6 +25,10 @@ while (($#)); do
   esac
   shift
 done
+
+check_tools
+[[ -n $programs || -z $profile ]] || check_compiler
+[[ -z $programs$profile ]] || check_packing
 
 context=$(mktemp -d)
 trap 'rm -rf "$context"' EXIT

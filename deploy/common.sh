@@ -2,6 +2,14 @@
 # Functions for the managers of a Swarm stack, and for people in containers. An operator can use them
 # as well: `source deploy/common.sh`, then for example `manager status`.
 
+# Any shell must be able to read this far.
+case ${BASH_VERSION:-} in
+  '' | [0-3].* | 4.[0-3].*)
+    echo "The deploy scripts need bash 4.4 or newer. Install it if necessary, start it with 'bash', and repeat this there." >&2
+    return 1
+    ;;
+esac
+
 deploy=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # Name of the stack and its network, and beginning of the names of everything else.
 export TELEGRAPH_STACK=${TELEGRAPH_STACK:-telegraph}
@@ -18,10 +26,14 @@ people="label=org.telegraph.people=$stack"
 source "$deploy/bucket.sh"
 # shellcheck source=deploy/images.sh
 source "$deploy/images.sh"
+# shellcheck source=deploy/leftovers.sh
+source "$deploy/leftovers.sh"
 # shellcheck source=deploy/placement.sh
 source "$deploy/placement.sh"
 # shellcheck source=deploy/relay.sh
 source "$deploy/relay.sh"
+# shellcheck source=deploy/requirements.sh
+source "$deploy/requirements.sh"
 # shellcheck source=deploy/roster.sh
 source "$deploy/roster.sh"
 # shellcheck source=deploy/rollout.sh
@@ -246,13 +258,9 @@ bring_online() {
 
 # Creates what the managers need: a Swarm, images and certificates, unless they exist.
 prepare() {
-  mkdir -p "$created"
-  if [[ $(docker info --format '{{.Swarm.LocalNodeState}}') == inactive ]]; then
-    step "a Swarm of this host alone"
-    docker swarm init --advertise-addr "${TELEGRAPH_ADVERTISE_ADDR:-127.0.0.1}" >/dev/null &&
-      touch "$created/swarm"
-  fi
-  check_swarm || return
+  local state
+  state=$(docker info --format '{{.Swarm.LocalNodeState}}') || return
+  [[ $state == inactive ]] || check_swarm || return
   if has_stack; then
     # A new CA would shut everybody out, and today's sources may not be the version that a tag means.
     [[ -e $TELEGRAPH_CERTS/manager.key ]] ||
@@ -260,7 +268,15 @@ prepare() {
     current_image >/dev/null || refuse "load that image, or build it: deploy/build-image.sh --tag ${TELEGRAPH_TAG:-}" || return
   elif ! docker image inspect "$image" >/dev/null 2>&1; then
     step "images"
-    "$deploy/build-image.sh" --quick ${TELEGRAPH_TAG:+--tag "$TELEGRAPH_TAG"}
+    "$deploy/build-image.sh" --quick ${TELEGRAPH_TAG:+--tag "$TELEGRAPH_TAG"} || return
+  fi
+
+  # Only now, so that a build that fails leaves the machine as it was.
+  mkdir -p "$created"
+  if [[ $state == inactive ]]; then
+    step "a Swarm of this host alone"
+    docker swarm init --advertise-addr "${TELEGRAPH_ADVERTISE_ADDR:-127.0.0.1}" >/dev/null || return
+    touch "$created/swarm"
   fi
   if [[ ! -e $TELEGRAPH_CERTS/manager.key ]]; then
     step "a certificate authority, and the managers' certificate"

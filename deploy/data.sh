@@ -9,16 +9,20 @@
 #                                        --max-age TIME, fails if the full backup is older
 #   deploy/data.sh recover               shows what is left after the loss of the quorum; with
 #                                        --accept-loss, makes a new cluster from the newest data
+#   deploy/data.sh set-aside HOST [--yes]  stops the managers of a host that do not belong to the cluster
+#                                        on the other hosts, and moves their data into subfolders
 #
-# With --from WORD, backup and recover use only the data of that host, manager or cluster.
+# With --from WORD, backup and recover use only the data of that host, manager or cluster. A recovery then
+# goes on although the bucket has later writes.
 # With --before MOMENT, --until MOMENT or --latest, a restore goes on through the archived log. MOMENT is a
 # position, or a time with its zone. FILE may then also be the bucket's URL, or HOST:/backups.
 # If the backup that this chooses is damaged, name an earlier entry of the list.
 # An encrypted backup needs --identity FILE (- is the standard input). That key stays on this machine.
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
 set -euo pipefail
-shopt -s inherit_errexit
 # shellcheck source=deploy/common.sh
 source "$(dirname "$0")/common.sh"
+shopt -s inherit_errexit
 
 now=$(date -u +%Y%m%dT%H%M%SZ)
 as_caller=(--user "$(id -u):$(id -g)")
@@ -39,13 +43,14 @@ files_mount() {
   echo "type=bind,\"source=${directory//\"/\"\"}\",target=/files"
 }
 
-# Shows the data of all hosts, and sets `holder` and `survivor` to the host and the name of the newest.
+# Shows the data of all hosts, and sets `holder`, `survivor` and `cluster` to the host, name and cluster of the newest.
 choose_survivor() {
   local found
   found=$(in_parallel "$hosts" on_volumes describe | sort -k 2)
   cut -d ' ' -f 2- <<<"$found"
   found=$(docker run --rm --interactive --network none "$tool" volume choose ${from:+"--from=$from"} "$@" <<<"$found")
   read -r holder _ survivor _ <<<"$found"
+  cluster=${found##* }
   echo "The newest data is that of $survivor on $(host_name "$holder")."
 }
 
@@ -75,7 +80,8 @@ back_up() {
     [[ -z $absent ]] || echo "warning: these hosts cannot be asked, and may have newer data: $absent" >&2
     choose_survivor
   fi
-  back_up_survivor "$copy" "${TELEGRAPH_BACKUP_RECIPIENTS:-}" >/dev/null
+  # The copy is named so that no list takes it for a backup. The warning about that would confuse.
+  back_up_survivor "$copy" "${TELEGRAPH_BACKUP_RECIPIENTS:-}" 2>&1 >/dev/null | sed '/finds only names that end in/d' >&2
   sender=("$holder")
   receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$file")")
   carry "$copy" "/files/${file##*/}" --remove
@@ -370,11 +376,27 @@ restore() {
   replace_cluster "$path"
 }
 
+# Fails if the bucket has writes that the survivor lacks, unless the operator has chosen with --from.
+check_bucket() {
+  local better
+  [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || return 0
+  if ! better=$(managers_job "$holder" --mount "$(data_mount "$survivor")" "$tool" volume newer /data "$TELEGRAPH_BACKUP_URL"); then
+    echo "warning: the bucket was not compared with this data, and may have later writes" >&2
+    return 0
+  fi
+
+  [[ -n $better ]] || return 0
+  printf '%s\n' "The bucket has later writes of this cluster, which a recovery loses. This keeps them:" \
+    "  deploy/data.sh restore $better" >&2
+  [[ -n $from ]] || refuse "Nothing was changed. To recover without them:"$'\n'"  deploy/data.sh recover --accept-loss --from $cluster"
+}
+
 recover() {
   local copy=/backups/recovery-$now.backup
   check_no_restore
   check_all_hosts
   choose_survivor --for-recovery
+  check_bucket
   [[ -n $accepts_loss ]] || refuse "Nothing was changed. If a majority is lost for good, add --accept-loss:" \
     "all later writes are then lost."
   stop_managers
@@ -384,8 +406,27 @@ recover() {
   file=$(host_name "$holder"):$copy
   sender=("$holder")
   replace_cluster "$copy"
+  echo "This new cluster has replaced $cluster."
   # This copy could not be encrypted, because no host could have opened it.
   [[ -z ${TELEGRAPH_BACKUP_RECIPIENTS:-} ]] || job "$holder" --mount "$(backups_mount)" "$tool" volume discard "$copy"
+}
+
+set_aside() {
+  local host found findings names
+  host=$(host_named "$1")
+  found=$(all_volumes "$tool" "$(voter_services)") || refuse "Nothing was changed. This needs an image of 0.1.4 or later on all hosts."
+  findings=$(judge_host "$tool" "$host" <<<"$found")
+  [[ -n $findings ]] || { echo "$1 has no data to set aside."; return; }
+
+  cut -d ' ' -f 2- <<<"$findings"
+  [[ $findings != unknown* ]] || refuse "Nothing was changed, because this may be the only data. See deploy/data.sh recover."
+  if [[ -z $is_confirmed && $'\n'$findings == *$'\n'foreign* ]]; then
+    confirm "Nothing proves that this data is outdated, and the cluster on the other hosts may lack its writes."
+  fi
+
+  mapfile -t names < <(cut -d ' ' -f 2 <<<"$findings")
+  set_aside_at "$tool" "$host" "${names[@]}"
+  echo "That data is now in folders replaced-TIME of its volumes. To start the managers of $1: deploy/up.sh --no-people"
 }
 
 words=() moment=() wants_newest='' from='' identity='' max_age='' is_confirmed='' accepts_loss='' replicas='' only=''
@@ -405,13 +446,14 @@ while (($#)); do
   esac
   shift
 done
-[[ ${words[0]:-}/${#words[@]} =~ ^((backup|restore|try-restore)/2|(list|recover)/1)$ ]] || { usage >&2; exit 2; }
+[[ ${words[0]:-}/${#words[@]} =~ ^((backup|restore|try-restore|set-aside)/2|(list|recover)/1)$ ]] || { usage >&2; exit 2; }
 file=${words[1]:-}
 [[ ${#moment[@]}/${words[0]} =~ ^(0/.*|1/.*restore)$ ]] ||
   refuse "only restore and try-restore take --before, --until or --latest, and only one of them" || exit 2
 [[ -z $max_age || ${words[0]} == try-restore ]] || refuse "only try-restore takes --max-age" || exit 2
 [[ ${identity:--} == - || -r $identity ]] || refuse "cannot read $identity" || exit 2
 
+check_tools
 check_swarm
 has_stack || refuse "this Swarm has no stack '$stack': create it with deploy/up.sh first"
 recall_settings
@@ -437,4 +479,5 @@ case ${words[0]} in
   restore) (restore) ;;
   try-restore) try_restore ;;
   recover) (recover) ;;
+  set-aside) set_aside "$file" ;;
 esac

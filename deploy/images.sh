@@ -32,13 +32,13 @@ lasting_name() {
 # `is_same_image REPOSITORY IMAGE IMAGE`
 is_same_image() { [[ $(lasting_name "$1" "$2") == "$(lasting_name "$1" "$3")" ]]; }
 
-# Prints the ids and lasting names that the services of managers and relays have.
+# Prints the ids and lasting names that the services of managers and relays have. A registry's digest lasts too.
 names_in_use() {
   local filter=$of_stack
   [[ $1 != telegraph-relay ]] || filter=$of_relay
   docker service ls --quiet --filter "$filter" |
     xargs --no-run-if-empty docker service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Image}}' |
-    sed -nE "\#^(sha256:|$no_registry/)#p" | sort -u
+    sed -nE "\#^(sha256:|$no_registry/)|@sha256:#p" | sort -u
 }
 
 # Prints the names of an image, the best first: `names_of REPOSITORY IMAGE`. One that is in use restarts

@@ -101,7 +101,7 @@ check_rollout() {
 
   [[ -z $(absent_hosts) ]] || echo "warning: these hosts need the image before they return: $(absent_hosts)" >&2
   checked_image=$(shared_name telegraph-manager "$2" "$(stack_hosts "$(services_in "$1")")") &&
-    homes=$(find_homes "$1" "$checked_image")
+    homes=$(find_homes "$1" "$checked_image") && check_new_homes "$1" "$checked_image"
 }
 
 # Fails if the cluster counts on voters that have no host to run on.

@@ -15,6 +15,7 @@
 # --backup-recipients encrypts them. A restore then needs --identity, the private key, which is not stored.
 # --backup-log-every archives the log too. With --before, --until or --latest, --restore goes on through it.
 # --uninstall removes what this command has installed, and keeps keys, accounts, settings and backups.
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
 set -euo pipefail
 umask 022
 PATH=$PATH:/usr/local/bin:/usr/sbin

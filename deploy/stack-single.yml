@@ -1,10 +1,10 @@
 # Five managers on one host, for Docker Swarm: to try things, or where the host is all there is.
 #
-#   docker stack deploy --resolve-image never --compose-file deploy/stack-single.yml telegraph
+#   deploy/up.sh --stack deploy/stack-single.yml
 #
-# up.sh gives a new stack TELEGRAPH_WAIT_FOR_RESTORE: "true". Without up.sh, add that to the environment.
-# It also pins each service of voters to the host of its volumes. Without up.sh, or if you edit a
-# `placement`, make sure that only one host fits it.
+# up.sh adds its settings to this file, and pins each service of voters to the host of its volumes. Deploying
+# the bare file over its stack would undo both. If you edit a `placement`, make sure that only one host fits it.
+# To deploy from a file of your own, see "Without the scripts" in docs/operating/swarm.md.
 
 version: "3.8"
 

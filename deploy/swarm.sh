@@ -13,7 +13,8 @@ has_stack() { ! is_empty service "$of_stack" 2>/dev/null; }
 # Fails with the reason if the Swarm cannot be asked. Otherwise a stack would seem to be missing.
 check_swarm() {
   docker node ls >/dev/null ||
-    refuse "run this on a manager of the Swarm, while most of those run (docs/operating/swarm.md)"
+    refuse "run this on a manager of the Swarm, while most of those run. If they are lost for good, follow \"Two hosts\" or" \
+      "\"Replace a host\" in docs/operating/swarm.md"
 }
 
 # Prints each service with the number of tasks that it should have.

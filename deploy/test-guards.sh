@@ -262,6 +262,93 @@ test_no_probe_that_restarts_a_node_asks_for_its_readiness() {
   ends 0 '^TimeoutStartSec=infinity$' grep -E '^(Timeout(Start)?|Watchdog|RuntimeMax)Sec' "$scripts/systemd/telegraph-manager.service"
 }
 
+# Host a returns to zone a. `verdict` is what the program says of its volume.
+mock_return() {
+  mock_zone
+  export homes='manager-a a'
+  mock_job() { [[ -z ${is_old:-} ]]; }
+  judge_host() { [[ -z $verdict ]] || echo "$verdict manager-a-1 has old data"; }
+}
+
+test_only_a_proof_keeps_a_returning_host_from_its_label() {
+  mock_return
+  set -o pipefail
+  local check=(check_new_homes "$scripts/stack.yml" image) warned='^warning: on a, manager-a-1 has old data$'
+  verdict=abandoned ends 1 'Nothing was changed.*data.sh set-aside a$' "${check[@]}"
+  verdict=abandoned is_forced=yes ends 0 "$warned" "${check[@]}"
+  verdict=foreign ends 0 "$warned" "${check[@]}"
+  verdict=unknown ends 0 "$warned" "${check[@]}"
+  verdict='' ends 0 '^$' "${check[@]}"
+  verdict=abandoned labelled=a ends 0 '^$' "${check[@]}"
+  verdict=abandoned tasks_on=a ends 0 '^$' "${check[@]}"
+  verdict=abandoned is_old=yes ends 0 'not checked for old data' "${check[@]}"
+}
+
+test_data_is_set_aside_without_a_question_only_with_a_proof() {
+  mkdir "$work/aside"
+  cp "$work"/*.sh "$work/aside"
+  cat >>"$work/aside/common.sh" <<'END'
+all_volumes() { true; }
+judge_host() { echo "$verdict manager-a-1 has old data"; }
+mock_job() { [[ $* != *'volume reset'* ]] || echo "$*" >>"$deploy/resets"; }
+END
+  local command=("$work/aside/data.sh" set-aside a)
+  verdict=unknown ends 1 'may be the only data' "${command[@]}" --yes
+  verdict=foreign ends 2 'Confirm with --yes' "${command[@]}"
+  [[ ! -e $work/aside/resets ]]
+  verdict=foreign ends 0 replaced-TIME "${command[@]}" --yes
+  verdict=abandoned ends 0 replaced-TIME "${command[@]}"
+  [[ $(grep -c '^a .*volume reset /volumes/manager-a-1$' "$work/aside/resets") == 2 ]]
+}
+
+test_a_recovery_stops_nothing_while_the_bucket_has_later_writes() {
+  mkdir "$work/recovery"
+  cp "$work"/*.sh "$work/recovery"
+  cat >>"$work/recovery/common.sh" <<'END'
+docker() { [[ $* != *'volume choose'* ]] || echo 'b b manager-b-1 running T1-I5 c1'; }
+mock_job() { [[ $* != *'volume newer'* ]] || { [[ $newer != away ]] && echo -n "$newer"; }; }
+step() { echo "$1"; exit 9; }
+END
+  export TELEGRAPH_BACKUP_URL=s3://bucket
+  local recover=("$work/recovery/data.sh" recover --accept-loss) better='s3://bucket/aa --latest'
+  newer=$better ends 1 "data.sh restore $better.*data.sh recover --accept-loss --from c1$" "${recover[@]}"
+  newer=$better ends 9 "data.sh restore $better.stopping" "${recover[@]}" --from c1
+  newer=away ends 9 'bucket was not compared.*stopping' "${recover[@]}"
+  newer='' ends 9 'on b..stopping' "${recover[@]}"
+}
+
+# Runs a script with the programs of this machine apart from some, and a Docker that has nothing: `without PATTERN SCRIPT`.
+without() {
+  local programs
+  programs=$(mktemp -d "$work/programs.XXXXXX")
+  cat >"$programs/docker" <<'END'
+#!/bin/sh
+case $1 in version) echo "${engine:-20.10.24}" ;; info) echo inactive ;; image | network | service) exit 1 ;; ps) ;; *) echo "CHANGED $*" >&2 ;; esac
+END
+  chmod +x "$programs/docker"
+  ln -s /usr/bin/* "$programs" 2>/dev/null || true
+  find "$programs" -regextype egrep -regex ".*/($1)" -delete
+  PATH=$programs TELEGRAPH_CREATED=$programs/created "${@:2}" || [[ -e $programs/created ]]
+}
+
+test_a_script_names_what_is_missing_before_it_changes_anything() {
+  local script
+  ends 1 '^[^C]*images[^C]*Nothing was changed.*cargo rustc.*install Rust.*--in-docker needs neither.$' \
+    without 'cargo|rustc' env -u SUDO_USER sh "$scripts/up.sh"
+  SUDO_USER=me ends 1 'sudo hides the Rust of me' without 'cargo|rustc' "$scripts/up.sh"
+  for script in up.sh down.sh build-image.sh; do
+    ends 1 '^Nothing was changed.*docker. Install Docker' without docker "$scripts/$script"
+  done
+  ends 1 '^Nothing was changed.*realpath. Install GNU' without realpath "$scripts/data.sh" list
+  engine=19.03.15 ends 1 '^Nothing was changed.*Install 20.10' without none "$scripts/up.sh"
+  ends 1 '^Nothing was changed, because (kubectl|jq) is missing' without jq "$scripts/kubernetes/revive.sh" seats-1 recover
+  ends 1 '^The deploy scripts need bash 4.4[^:]*$' dash -c ". ${scripts@Q}/common.sh"
+}
+
+test_no_stack_file_offers_to_deploy_it_over_the_settings_of_up() {
+  ends 1 '^$' grep 'docker stack deploy' "$scripts"/stack*.yml
+}
+
 for name in $(compgen -A function test_); do
   ("$name")
   echo "ok  $name"

@@ -5,7 +5,8 @@
 #   deploy/test-hosts.sh PROGRAMS [PART | STEP]...
 #
 #   three_zones  power cuts, failed upgrades, lost hosts and restores, while people behind NAT talk (the default)
-#   two_hosts    five managers on two hosts, each of which is lost
+#   two_hosts    five managers on two hosts, each of which is lost and returns; it needs minio
+#   from_file    a stack from a registry and a file, without up.sh; it needs docker-registry
 #   one_host     the stack for one host in a larger Swarm, whose voters have spread over it
 #   tutorial     the stack of raft-core/host/TUTORIAL.md, with the program that TELEGRAPH_SEATS names
 #
@@ -27,7 +28,8 @@ for name in "${@:-three_zones}"; do
     three_zones)
       steps+=(hosts install power_cuts missing_image failed_upgrade rollback upgrade lost_host replacement
         backup restore stopped lost_quorum recovery) ;;
-    two_hosts) steps+=(pair moved_tag without_a second_host three_and_two without_b) ;;
+    two_hosts) steps+=(pair moved_tag cut_off without_a return_a rival three_and_two without_b return_b) ;;
+    from_file) steps+=(hosts file_install file_upgrade file_restore) ;;
     one_host) steps+=(spread gathering strays stray_recovery pinned_power_cuts) ;;
     tutorial) steps+=(hosts seats_strays seats_spread seats_power_cuts seats_replacement) ;;
     *) steps+=("$name") ;;
@@ -43,6 +45,7 @@ source deploy/tests/stack-drills.sh
 source deploy/tests/hosts.sh
 source deploy/tests/power-cuts.sh
 source deploy/tests/two-hosts.sh
+source deploy/tests/from-file.sh
 source deploy/tests/one-host.sh
 source deploy/tests/tutorial.sh
 # The fourth engine is outside the Swarm, and has the people.
@@ -133,6 +136,10 @@ add_host() {
   clone_to "$1"
   [[ -z ${3:-} ]] || copy_images "$3" "$1"
   [[ $1 != b || -z $new_engine ]] || says io.containerd.snapshotter at b info
+  join_host "$1" "$2"
+}
+
+join_host() {
   # Docker waits for only 20 s, and then goes on joining in the background.
   on "$1" "$(manual "$2" 'docker swarm join-token manager' | grep 'docker swarm join')" ||
     wait_until "host $1 to join" manual "$1" 'docker node ls'
@@ -141,6 +148,16 @@ add_host() {
 }
 
 remove_host() { wait_until "the removal" manual "$2" 'docker node rm --force HOST' "HOST=host-$1"; }
+
+# Runs a server of this machine at the address of `home`, until the next part: `serve_at_home NAME=VALUE... PROGRAM ARGUMENT...`.
+serve_at_home() {
+  local options=()
+  while [[ $1 == *=* ]]; do options+=(--env "$1"); shift; done
+  docker run --detach --name "$stack-$1" --network host --user 0 --no-healthcheck --volume={/usr:/usr,/lib:/lib,"$work:$work"}:ro \
+    --volume "$(realpath "$(command -v "$1")"):/server:ro" --entrypoint /server "${options[@]}" telegraph-manager:old "${@:2}"
+}
+
+at_home() { ip netns exec telegraph-home env -i "PATH=$PATH" "$@"; }
 
 build_images() {
   start_switch

@@ -19,10 +19,12 @@
 # --backup-url    uploads the scheduled backups, with the AWS variables in the file of --s3.
 # --backup-recipients  encrypts all backups to these public keys (docs/operating/backups.md).
 # --backup-log-every   archives the log between the backups, so that any moment can be restored.
-# --force         changes all zones at once and without checks, although that may cost the quorum.
+# --force         changes all zones at once and without checks, although that may cost the quorum. It
+#                 also starts the abandoned data of a host that has returned.
 #
 # Later calls, on any manager of the Swarm, keep all but --no-people and --force.
 # shellcheck disable=SC2031 # What `deploy` changes stays in its own shell.
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
 set -euo pipefail
 # shellcheck source=deploy/common.sh
 source "$(dirname "$0")/common.sh"
@@ -65,6 +67,9 @@ while (($#)); do
   shift
 done
 
+check_tools
+[[ -z ${TELEGRAPH_MANAGER_IMAGE:-} ]] ||
+  echo "warning: TELEGRAPH_MANAGER_IMAGE is ignored. Name a version with TELEGRAPH_TAG, or see \"Without the scripts\" in docs/operating/swarm.md" >&2
 former_port=$(settings | sed -n 's/^TELEGRAPH_PUBLIC_PORT=//p') || check_swarm
 recall_settings
 for name in TELEGRAPH_BACKUP_{URL,RECIPIENTS,LOG_EVERY}; do [[ ${!name:-} != off ]] || export "$name="; done
@@ -116,6 +121,7 @@ has_stack || { is_new=yes; rm -f "$TELEGRAPH_CERTS/clients-ca.pem"; }
 step "the managers"
 deploy "$stack_file"
 wait_until "all managers to run this version" is_settled
+check_no_rival
 if [[ -n $is_new ]]; then
   wait_until "a cluster" has_formed_or_waits
   ! waits_for_restore ||
@@ -123,6 +129,8 @@ if [[ -n $is_new ]]; then
 fi
 wait_until "a leader, and all voters to answer" has_voters "${wanted_managers:-*}"
 wait_for_catch_up
+# Docker may have published the names of a rival only now. No roster must vouch for it.
+check_no_rival
 offer_roster
 [[ -z $port ]] || publish
 # An election may be under way.

@@ -5,6 +5,7 @@
 #   revive.sh POD restore s3://BUCKET/OBJECT --identity - <KEY
 #   revive.sh POD recover --accept-loss
 #   revive.sh POD recover    only shows where its log ends; run it before you delete other volumes
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
 set -euo pipefail
 if [[ ${1:-} != ?*-[0-9]* || ! ${2:-} =~ ^(restore|recover)$ ]]; then
   sed -n '2,7s/^# \{0,1\}//p' "$0" >&2
@@ -18,6 +19,7 @@ refuse() {
   exit 1
 }
 
+for tool in kubectl jq; do command -v "$tool" >/dev/null || refuse "$tool is missing. Install it."; done
 statefulset=$(kubectl get statefulset "$name" --output json)
 extract() { jq --raw-output --arg claim "$claim" "$@" <<<"$statefulset"; }
 

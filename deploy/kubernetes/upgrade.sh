@@ -4,6 +4,7 @@
 #
 #   upgrade.sh OVERLAY [SECONDS]    waits this long for each pod; 600 by default
 # shellcheck disable=SC2016 # The variables in single quotes are jq's.
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
 set -euo pipefail
 patience=${2:-600}
 if [[ ! -d ${1:-} || ! $patience =~ ^[1-9][0-9]*$ || $# -gt 2 ]]; then
@@ -15,6 +16,8 @@ fail() {
   echo "$*" >&2
   exit 1
 }
+
+for tool in kubectl jq; do command -v "$tool" >/dev/null || fail "Nothing was changed, because $tool is missing. Install it."; done
 
 # The overlay is read only once, so that an edit during the upgrade is not applied at its end.
 manifests=$(kubectl create --kustomize "$1" --dry-run=client --output json)

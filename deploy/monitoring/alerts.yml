@@ -101,6 +101,13 @@ groups:
         annotations:
           summary: "The task {{ $labels.task }} keeps failing at {{ $labels.instance }}."
           runbook: "\"A background task fails\""
+      - alert: RivalCluster
+        expr: max(raft_rival_nodes) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A rival cluster answers beside this one, and both may take writes. `telegraph-manager status` names it.
+          runbook: "\"Two clusters answer\""
       - alert: ReplicaDiffers
         expr: raft_replica_differs == 1 or raft_replica_fenced == 1
         labels: {severity: critical}

@@ -10,6 +10,7 @@
 #   add-person.sh --apply
 #
 # Brings the containers in line with people.txt and .env, after you have edited either.
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
 set -euo pipefail
 script=$(realpath "$0")
 cd "${script%/*}"
@@ -20,6 +21,7 @@ usage() { sed -n '2,/^[^#]/s/^# \?//p' "$script"; }
 
 tool=(docker compose)
 docker compose version >/dev/null 2>&1 || tool=(docker-compose)
+command -v "${tool[0]}" >/dev/null || fail "this needs Docker with Compose: install both"
 compose() { "${tool[@]}" "$@" </dev/null; }
 
 # Prints a variable of the environment, or else of .env.

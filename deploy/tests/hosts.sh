@@ -59,12 +59,13 @@ start_hosts() {
 
 # Starts an engine that sees its own network, processes, /run and data.
 start_engine() {
-  local own=$lab/$1 path=$PATH
+  local own=$lab/$1 path=$PATH registry
+  registry="\"insecure-registries\": [\"$(address_of home):5000\"]"
   mkdir -p "$own"/{data,cgroup}
   # Not the settings of this machine's engine.
-  echo '{}' >"$own/daemon.json"
+  echo "{$registry}" >"$own/daemon.json"
   if [[ $1 == b && -n ${new_engine:-} ]]; then
-    echo '{"features": {"containerd-snapshotter": true}}' >"$own/daemon.json"
+    echo "{$registry,"' "features": {"containerd-snapshotter": true}}' >"$own/daemon.json"
     path=$new_engine/usr/sbin:$new_engine/usr/bin:$PATH
   fi
   PATH=$path nsenter --net="/run/netns/telegraph-$1" unshare --mount-proc --pid --kill-child --uts --propagation private bash -c "

@@ -1,12 +1,21 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # The variables are those of test-hosts.sh.
-# Part of test-hosts.sh: five managers on two hosts. Each is lost in turn, and the other serves alone.
+# Part of test-hosts.sh: five managers on two hosts. Each is lost in turn, the other serves alone, and
+# the lost one returns with its disk.
 
 # `take_over HOST LOST_HOST`
 take_over() {
-  lose_host "$2"
+  power_off "$2"
+  heal_host "$1"
   manual "$1" 'docker swarm init --force-new-cluster --advertise-addr ADDRESS' "ADDRESS=$(address_of "$1")"
   remove_host "$2" "$1"
+}
+
+# `bring_back HOST OTHER_HOST`
+bring_back() {
+  start_host "$1"
+  wait_until "host $1 to leave" manual "$1" 'docker swarm leave --force'
+  join_host "$1" "$2"
 }
 
 away_at() { on "$1" 'manager status' | awk '$2 == "away" { print $1 }'; }
@@ -18,12 +27,42 @@ serves_guest() {
   wait_until "all accounts" has_all_writes accounts_at "$1"
 }
 
+start_bucket() {
+  local endpoint
+  endpoint=$(address_of home):19100
+  printf '%s\n' "AWS_ENDPOINT_URL=http://$endpoint" AWS_{REGION=us-east-1,ACCESS_KEY_ID=tester,SECRET_ACCESS_KEY=only-for-this-drill} \
+    >"$work/s3.env"
+  serve_at_home MINIO_{UPDATE=off,BROWSER=off,ROOT_USER=tester,ROOT_PASSWORD=only-for-this-drill} \
+    minio server /data/store --address "$endpoint"
+  wait_until "the bucket" at_home curl --fail --request PUT --aws-sigv4 aws:amz:us-east-1:s3 --user tester:only-for-this-drill \
+    --header 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$endpoint/backups"
+}
+
+try_bucket() {
+  local variables
+  mapfile -t variables <"$work/s3.env"
+  at_home "${variables[@]}" "$programs/telegraph-manager" backups s3://backups/pair --try-restore
+}
+
+# Checks that each host serves the same five voters, with all accounts and an open port.
+is_whole_pair() {
+  local host
+  wait_until "five voters" on a 'has_voters 5 && has_public 2'
+  [[ $(on a 'manager member list' | awk '$2 == "yes" { print substr($1, 9, 1) }' | xargs) == 'a a a b b' ]]
+  for host in a b; do
+    wait_until "all accounts at $host" has_all_writes accounts_at "$host"
+    on "$host" check_no_rival
+  done
+}
+
 step_pair() {
   new_swarm
+  start_bucket
   copy_images old a
   add_host b a old
   TELEGRAPH_TAG=old TELEGRAPH_MAX_ROUND_TRIP=1s on a \
-    "deploy/up.sh --stack deploy/stack.yml --no-people --registration invite --publish 8000 --address ${addresses%,*}"
+    "deploy/up.sh --stack deploy/stack.yml --no-people --registration invite --publish 8000 --address ${addresses%,*} \
+    --backup-url s3://backups/pair --s3 $work/s3.env --backup-log-every 2s"
   cp -r "$lab/a/deploy/created/telegraph/certs" "$work/copy"
   give_certificates b
   serves_guest b guest1
@@ -39,20 +78,62 @@ step_moved_tag() {
   wait_until "the manager to return" on b "has_stepped manager-b '$before' && has_voters 5"
 }
 
+# Host a takes a write that only the bucket gets too.
+step_cut_off() {
+  cut_host b
+  wait_until "a write without host b" register_guest late
+  wait_until "its upload" says '2 accounts' try_bucket
+}
+
 step_without_a() {
+  local said before
   take_over b a
-  wait_until "the leader to be missed" refuses "add --accept-loss" on b 'deploy/data.sh recover'
-  manual b 'deploy/data.sh recover --accept-loss'
+  wait_until "the leader to be missed" refuses "bucket has later writes" on b 'deploy/data.sh recover'
+  docker pause "$stack-minio"
+  refuses "the bucket was not compared" on b 'deploy/data.sh recover'
+  docker unpause "$stack-minio"
+
+  before=$(tasks_at b)
+  said=$(! manual b 'deploy/data.sh recover --accept-loss' 2>&1)
+  [[ $(tasks_at b) == "$before" ]]
+  says '2 accounts' on b "$(sed -n 's/^  \(deploy.data.sh \)restore/\1try-restore/p' <<<"$said")"
+  on b "$(grep '^  deploy/data.sh recover' <<<"$said")"
+
   serves_guest b guest2
   manual b 'deploy/up.sh --no-people'
   on b 'has_voters 3'
 }
 
-# The images go from containerd's store to the classic one.
-step_second_host() {
-  add_host a b
+# The images go from containerd's store to the classic one, which has lost its own.
+step_return_a() {
+  bring_back a b
+  at a container prune --force
+  at a image prune --all --force
   manual b 'save_images | ssh HOST docker load' "ssh HOST docker=docker --host unix://$lab/a/docker.sock"
-  give_certificates a
+
+  refuses 'deploy/data.sh set-aside host-a' manual a 'deploy/up.sh --no-people --publish PORT' PORT=8000
+  [[ -z $(tasks_at a) ]]
+  says 'up to 2 accounts' manual b 'deploy/data.sh backup FILE --from HOST' "FILE=$work/lost.backup" HOST=host-a
+}
+
+rivals_in_metrics() {
+  at b run --rm --network "$stack" --user 0 --volume={/usr:/usr,/lib:/lib}:ro --entrypoint /usr/bin/curl telegraph-manager:old \
+    --insecure --silent https://manager-b-1:8000/metrics | grep -x 'raft_rival_nodes [1-9]'
+}
+
+# The operator overrides the refusal, and the old cluster runs again with its standby.
+step_rival() {
+  local before
+  before=$(tasks_at b)
+  refuses 'runs two clusters' on b 'deploy/up.sh --no-people --force'
+  on b 'docker service scale --detach telegraph_public=2'
+  wait_until "the old standby" on a 'container_of public-1 | grep . || container_of public-2 | grep .'
+  wait_until "the metric" rivals_in_metrics
+  refuses 'Confirm with --yes' on a 'deploy/data.sh set-aside host-b'
+
+  manual b 'deploy/data.sh set-aside HOST' HOST=host-a
+  [[ $(tasks_at b) == "$before" ]]
+  compgen -G "$(at a volume inspect --format '{{.Mountpoint}}' telegraph_manager-a-1)/replaced-*/identity"
 }
 
 step_three_and_two() {
@@ -68,6 +149,7 @@ step_three_and_two() {
   wait_until "five voters" on a 'has_voters 5'
   manual a renew_roster
   serves_guest a guest3
+  is_whole_pair
 }
 
 step_without_b() {
@@ -79,4 +161,13 @@ step_without_b() {
   manual a 'deploy/up.sh --no-people'
   on a 'has_voters 3'
   serves_guest a guest4
+}
+
+step_return_b() {
+  bring_back b a
+  refuses 'manager-b-1 was removed' manual a 'deploy/up.sh --no-people --publish PORT' PORT=8000
+  manual a 'deploy/data.sh set-aside HOST' HOST=host-b
+  manual a 'deploy/up.sh --no-people --publish PORT' PORT=8000
+  serves_guest b guest5
+  is_whole_pair
 }

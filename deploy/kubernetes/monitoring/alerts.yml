@@ -98,6 +98,13 @@ groups:
         annotations:
           summary: "The task {{ $labels.task }} keeps failing at {{ $labels.instance }}."
           action: Run `status`, whose line of that name gives the reason.
+      - alert: RivalCluster
+        expr: max(raft_rival_nodes{job="seats"}) > 0
+        for: 5m
+        labels: {severity: critical, job: seats}
+        annotations:
+          summary: A rival cluster answers beside this one, and both may take writes.
+          action: Run `status`, whose line `rival` names it. Stop the unwanted one, and move its data aside.
       # With a bucket, only uploads count. The limit suits daily backups; set it to twice `--backup-every`.
       - alert: BackupMissing
         expr: time() - (max(host_last_upload_timestamp_seconds{job="seats"}) or max(host_last_backup_timestamp_seconds{job="seats"})) > 2 * 86400

@@ -187,3 +187,15 @@ tests:
         exp_samples:
           - {labels: '{alertname="LogArchiveBehind"}', value: 1}
           - {labels: '{alertname="TaskFailing"}', value: 1}
+
+  - name: a rival answers for ten minutes
+    interval: 1m
+    input_series:
+      - *leader
+      - {series: 'raft_rival_nodes{job="seats", instance="a"}', values: '0x4 3x9 0x10'}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 8m, exp_samples: []}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="RivalCluster"}', value: 1}]
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 18m, exp_samples: []}
