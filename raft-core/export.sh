@@ -1,37 +1,47 @@
 #!/usr/bin/env bash
-# Writes the public crates of the last commit as packages. It compiles and publishes nothing.
+# Writes the public crates of the last commit as packages. It compiles and publishes nothing, and needs Python.
 #
 #   raft-core/export.sh DIRECTORY [NAME]
+#   raft-core/export.sh DIRECTORY --prefix PREFIX --repository URL
 #
-# `raft-core` in the registry is an unrelated crate, so ours is exported as NAME (telegraph-raft). Its
-# library is still `raft_core`. The checkout keeps the name by which git and path dependents find it.
+# `raft-core` in the registry is an unrelated crate, so the first form exports ours as NAME (telegraph-raft).
+# The second is for a registry. It names the packages PREFIX, PREFIX-host and so on, links their documents
+# to the commit at URL, and leaves DIRECTORY/workspace, in which `cargo publish --workspace` publishes them.
+# The libraries keep their names, such as `raft_core`, and so does the checkout.
 set -euo pipefail
-if (($# < 1 || $# > 2)) || [[ $1 == -* ]]; then
-  sed -n '2,/^[^#]/s/^# \?//p' "$0" >&2
-  exit 2
-fi
-out=$(realpath -m "$1") name=${2:-telegraph-raft}
-if [[ ! $name =~ ^[a-z][a-z0-9_-]*$ || $name == raft[-_]core ]]; then
-  echo "cannot export as '$name': give a lower-case name that is free in the registry" >&2
-  exit 2
-fi
-mkdir -p "$out"
-copy=$(mktemp -d)
-trap 'rm -rf "$copy"' EXIT
-git -C "$(dirname "$0")/.." archive HEAD | tar -x -C "$copy"
-cd "$copy"
 
-sed -i "0,/^name = .*/s//name = \"$name\"/" raft-core/Cargo.toml
-printf '\n[lib]\nname = "raft_core"\n' >>raft-core/Cargo.toml
-sed -i "s/^raft-core = { /&package = \"$name\", /" Cargo.toml raft-core/Cargo.toml
-version=$(sed -n 's/^version = //p' Cargo.toml)
-sed -i -e "s|raft-core = { path = \"[^\"]*\"|$name = { version = $version|" \
-  -e "s|path = \"../telegraph/[^\"]*\"|version = $version|" raft-core/{README.md,*/README.md,host/TUTORIAL.md,src/testing.rs}
+fail() { echo "$*" >&2; exit 2; }
+usage() { fail "$(sed -n '2,/^[^#]/s/^# \?//p' "$0")"; }
 
-packages=()
-while read -r manifest; do
-  cp LICENSE-APACHE LICENSE-MIT "$(dirname "$manifest")"
-  packages+=(--package "$(grep -m1 '^name = ' "$manifest" | cut -d'"' -f2)")
-done < <(grep -rlx --include Cargo.toml 'publish = true' .)
-cargo package --quiet --no-verify --target-dir target "${packages[@]}"
+[[ ${1:--} != -* ]] || usage
+out=$(realpath -m "$1") here=$(dirname "$(realpath "$0")") url=''
+case $#:${2:-}:${4:-} in
+  [12]:-*) usage ;;
+  [12]:*) name=${2:-telegraph-raft} ;;
+  5:--prefix:--repository) name=$3 url=$5 ;;
+  5:--repository:--prefix) name=$5 url=$3 ;;
+  *) usage ;;
+esac
+[[ $name =~ ^[a-z][a-z0-9_-]*$ && $name != raft[-_]core ]] ||
+  fail "cannot export as '$name': give a lower-case name that is free in the registry"
+options=()
+if (($# == 5)); then
+  [[ $url =~ ^https://[[:alnum:].:-]+(/[[:alnum:]._~%+-]+)+/?$ ]] ||
+    fail "cannot link to '$url': give the https address of the repository's front page"
+  [[ ! -e $out/workspace ]] || fail "$out has an export already: name a new directory"
+  url=${url%/}
+  options=(--prefix --repository "${url%.git}" --commit "$(git -C "$here" rev-parse HEAD)")
+fi
+
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+mkdir -p "$out" "$scratch/commit"
+git -C "$here/.." archive HEAD | tar -x -C "$scratch/commit"
+cd "$scratch"
+python3 "$here/export_workspace.py" commit workspace "$name" "${options[@]}"
+cargo package --quiet --no-verify --workspace --manifest-path workspace/Cargo.toml --target-dir target
 cp target/package/*.crate "$out"
+if [[ $url ]]; then
+  mv workspace "$out"
+  echo "To publish: cargo publish --workspace --manifest-path $(printf %q "$out/workspace/Cargo.toml")"
+fi
