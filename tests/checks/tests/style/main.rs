@@ -12,6 +12,7 @@ mod gate;
 mod guide;
 mod imports;
 mod links;
+mod pins;
 mod rooms;
 mod size;
 mod skips;
