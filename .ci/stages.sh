@@ -477,11 +477,25 @@ stage_packages() {
   need systemd-analyze systemd
   need desktop-file-validate desktop-file-utils
   need gio libglib2.0-bin
+  need python3 python3
   PATH=$PATH:$tools/cargo-deb/bin
   command -v cargo-deb >/dev/null || env -u RUSTC_WORKSPACE_WRAPPER cargo install --quiet --locked --debug \
     --root "$tools/cargo-deb" cargo-deb@3.8.0
   bins/release/test.sh
   peer-messaging/sdk/test-outside.sh
+}
+
+# The packages as they would be published, in a registry on disk. The README's counter is built from
+# them, and then goes through the failover of the README's picture.
+stage_registry() {
+  need_compiler
+  git rev-parse || missing "a git clone"
+  need curl curl
+  need jq jq
+  need python3 python3
+  need_sqlite
+  raft-core/test-registry.sh
+  docs/pictures/failover.sh "${CARGO_TARGET_DIR:-target}/registry/debug/counter" "$scratch/failover.svg"
 }
 
 # A service on raft-core-host, built and deployed outside of this workspace.
@@ -506,7 +520,7 @@ stage_host() {
 # The long tests of raft-core-sqlite, and its oldest rusqlite on the SQLite of the system.
 stage_sqlite() {
   need_compiler
-  [[ -f /usr/include/sqlite3.h ]] || install_packages libsqlite3-dev || missing libsqlite3-dev
+  need_sqlite
   run_ignored sqlite
   raft-core/sqlite/test-versions.sh
 }
@@ -602,6 +616,7 @@ have() { command -v "$1" >/dev/null || install_packages "${@:2}"; }
 need() { have "$@" || missing "$1 (Debian: ${*:2})"; }
 
 need_compiler() { need cc gcc libc6-dev; }
+need_sqlite() { [[ -f /usr/include/sqlite3.h ]] || install_packages libsqlite3-dev || missing libsqlite3-dev; }
 need_namespaces() { unshare --net --mount true || missing "root, for network and mount namespaces"; }
 
 # Unpacks a package below the tools. Installing it would start its service.
