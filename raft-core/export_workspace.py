@@ -146,7 +146,7 @@ class Export:
         return self.repository and f"{self.repository}/{kind}/{self.commit}/{path}"
 
     def comments(self, file: Path, code: str) -> str:
-        """Rewrites each run of comment lines as a page, and leaves the code as it is."""
+        """Rewrites each doc comment as a page, and leaves the code as it is."""
 
         def rewrite(run: re.Match[str]) -> str:
             marker = run["marker"]
@@ -155,6 +155,7 @@ class Export:
             lines = (f"{marker} {line}".rstrip() + "\n" for line in page.splitlines())
             return run[0] if page == text else "".join(lines)
 
+        code = re.sub(r"(?ms)^/\*[*!].*?\*/", lambda block: self.page(file, block[0]), code)
         return re.sub(r"(?m)^(?P<marker> *//[/!]).*\n(?:(?P=marker).*\n)*", rewrite, code)
 
     def page(self, file: Path, text: str) -> str:
@@ -177,7 +178,7 @@ class Export:
         return text
 
     def links(self, file: Path, text: str) -> str:
-        """Points links that leave the package to the repository. Without a URL, they become text."""
+        """Points links that leave the package to the repository. Without a URL, they name the path."""
         package = self.owner(file)
         # A registry shows the README without the files around it.
         is_alone = file == package / "README.md" and bool(self.repository)
@@ -200,8 +201,9 @@ class Export:
         def definition(found: re.Match[str]) -> str:
             if not (path := outside(found["link"])):
                 return found[0]
-            url = self.url(path)
-            return f"{found['label']} {url}{found['anchor']}\n" if url else ""
+            if url := self.url(path):
+                return f"{found['label']} {url}{found['anchor']}\n"
+            return f'{found["label"]} # "{path} in the repository"\n'
 
         def beside(found: re.Match[str]) -> str:
             if not (path := outside(found["link"])):

@@ -22,7 +22,9 @@ def output(*command: str | Path) -> str:
 
 def prose(file: Path) -> str:
     text = file.read_text("utf-8")
-    return text if file.suffix == ".md" else "\n".join(re.findall(r"(?m)^\s*//[/!] ?(.*)", text))
+    if file.suffix == ".md":
+        return text
+    return "\n".join(re.findall(r"(?ms)^ */\*[*!](.*?)\*/", text) + re.findall(r"(?m)^ *//[/!] ?(.*)", text))
 
 
 def check_manifests(folders: list[Path], prefix: str | None, repository: str | None) -> Iterator[str]:
