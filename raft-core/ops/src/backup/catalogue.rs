@@ -43,6 +43,7 @@ impl Content {
         Ok(match backup.image_bytes() {
             None if commands == 0 => Content::Empty("no commands"),
             None => Content::Data(log),
+            Some(bytes) if commands == 0 => Content::Data(format!("a snapshot of {bytes} bytes")),
             Some(bytes) => Content::Data(format!("a snapshot of {bytes} bytes and {log}")),
         })
     }
