@@ -1,3 +1,12 @@
+//! [backups]: crate::backups
+//! [evolution]: raft_core::guide::evolution
+//! [ledger]: crate#other-documents
+//! [overload]: raft_core::guide::guarantees#overload
+//! [recipes]: raft_core::guide::recipes
+//! [runbook]: crate#other-documents
+//! [safe-retries]: mod@crate::reference#safe-retries
+//! [tutorial]: crate::tutorial
+//!
 #![doc = include_str!("../EXISTING.md")]
 
 // `launch.rs` checks the settings (`flags.rs`, `switches.rs`) and starts a node, which the

@@ -1,15 +1,87 @@
-#![doc = include_str!("../README.md")]
-//!
-//! # The life of a request
-//!
-//! `gateway/guard.rs` checks the token (`tokens.rs`) and its limits (`gateway/quotas.rs`), gives
-//! the request a slot and reads its body. Through `gateway/call.rs`, the handler decodes the JSON
-//! into the application's type, and proposes or asks it through the node. A query that waits is
-//! repeated by `gateway/watcher.rs`. A failure becomes a problem document (`gateway/problem.rs`).
-//!
-//! `host.rs` collects what the application adds, `cli.rs` parses the command line, and `server.rs`
-//! puts the gateway before a node. The node's life and the operator's commands are those of
-//! [`embedded`], which uses nothing else of this crate.
+/*!
+Turns a [`raft_core`] state machine into a service that you can deploy, operate, and call from any
+language.
+
+You write `apply` and `query`. The host adds an HTTP API with an OpenAPI document, TLS, tokens,
+settings, discovery, metrics, backups and the commands for an operator. It needs Unix. This is a
+whole program:
+
+```rust,no_run
+use raft_core::{Context, StateMachine, query::Queries};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Counter { total: u64 }
+
+#[derive(Serialize, Deserialize)]
+enum Command { Add(u64) }
+
+#[derive(Serialize, Deserialize)]
+enum Reply { Total(u64) }
+
+#[derive(Serialize, Deserialize)]
+enum Query { Total }
+
+impl StateMachine for Counter {
+    type Command = Command;
+    type Reply = Reply;
+
+    fn apply(&mut self, Command::Add(amount): Command, _: &Context) -> Reply {
+        self.total = self.total.saturating_add(amount);
+        Reply::Total(self.total)
+    }
+}
+
+impl Queries for Counter {
+    type Query = Query;
+    type Found = u64;
+
+    fn query(&self, Query::Total: Query) -> u64 { self.total }
+}
+
+fn main() -> std::process::ExitCode {
+    raft_core_host::Host::memory::<Counter>("counter").run()
+}
+```
+
+```sh
+cargo run -- serve --dev                             # one node, without TLS or tokens
+curl localhost:8000/v1/commands --json '{"Add": 5}'  # in a second terminal
+```
+
+# Guides
+
+| page | content |
+|---|---|
+| [`tutorial`] | from `cargo new` to three nodes with TLS, and to Docker Swarm |
+| [`mod@reference`] | the HTTP API, settings, metrics and limits |
+| [`tenants`] | rights and limits for each token, waiting queries, tests and nginx |
+| [`backups`] | schedules, point-in-time restores, encryption and S3 |
+| [`embedded`] | a node in a program that keeps its own `main`, store and data |
+| [`raft_core::guide`] | the engine's guarantees, recipes, and how to change your types |
+
+# Other documents
+
+The repository also has these:
+
+| subject | path |
+|---|---|
+| the runbook: changing members, restoring, and failures | `docs/operating/runbook.md` |
+| upgrades and rollback | `docs/operating/upgrading.md` |
+| Kubernetes manifests and alert rules | `deploy/kubernetes` |
+| the example of [`embedded`] | `raft-core/host/examples/ledger` |
+
+# The life of a request
+
+`gateway/guard.rs` checks the token (`tokens.rs`) and its limits (`gateway/quotas.rs`), gives
+the request a slot and reads its body. Through `gateway/call.rs`, the handler decodes the JSON
+into the application's type, and proposes or asks it through the node. A query that waits is
+repeated by `gateway/watcher.rs`. A failure becomes a problem document (`gateway/problem.rs`).
+
+`host.rs` collects what the application adds, `cli.rs` parses the command line, and `server.rs`
+puts the gateway before a node. The node's life and the operator's commands are those of
+[`embedded`], which uses nothing else of this crate.
+*/
 
 mod application;
 mod cli;
@@ -27,11 +99,40 @@ mod settings;
 pub mod testing;
 mod tokens;
 
+// The guides are also read as Markdown, so each ends with link definitions that lead to files. The
+// first definition of a label wins, so in rustdoc the definitions below replace them.
+
+/// [backup-forms]: raft_core::guide::operations#backup-restore-and-loss-of-quorum
+/// [runbook]: crate#other-documents
+///
 #[doc = include_str!("../BACKUPS.md")]
 pub mod backups {}
 
+/// [backups]: crate::backups
+/// [existing]: crate::embedded
+/// [kubernetes]: crate#other-documents
+/// [runbook]: crate#other-documents
+/// [tenants]: crate::tenants
+/// [tutorial]: crate::tutorial
+/// [upgrading]: crate#other-documents
+///
+#[doc = include_str!("../README.md")]
+pub mod reference {}
+
 #[doc = include_str!("../TENANTS.md")]
 pub mod tenants {}
+
+/// [a-large-state-in-memory]: raft_core::guide::recipes#a-large-state-in-memory
+/// [evolution]: raft_core::guide::evolution
+/// [fixing-a-bug-in-apply]: raft_core::guide::evolution#fixing-a-bug-in-apply
+/// [reference]: mod@crate::reference
+/// [runbook]: crate#other-documents
+/// [tenants]: crate::tenants
+/// [upgrading-older]: crate#other-documents
+///
+#[doc = include_str!("../TUTORIAL.md")]
+#[cfg(not(doctest))] // Its program is the example `seats`, which other tests run.
+pub mod tutorial {}
 
 pub use gateway::answered::Answered;
 pub use gateway::call::Call;
@@ -48,45 +149,3 @@ pub use service::{InMemory, Service};
 pub use tokens::Caller;
 #[doc(no_inline)]
 pub use {axum, clap, schemars};
-
-/// The example of the repository's README, which is compiled here.
-///
-/// ```rust,no_run
-/// use raft_core::{Context, StateMachine, query::Queries};
-/// use serde::{Deserialize, Serialize};
-///
-/// #[derive(Clone, Default, Serialize, Deserialize)]
-/// struct Counter { total: u64 }
-///
-/// #[derive(Serialize, Deserialize)]
-/// enum Command { Add(u64) }
-///
-/// #[derive(Serialize, Deserialize)]
-/// enum Reply { Total(u64) }
-///
-/// #[derive(Serialize, Deserialize)]
-/// enum Query { Total }
-///
-/// impl StateMachine for Counter {
-///     type Command = Command;
-///     type Reply = Reply;
-///
-///     fn apply(&mut self, Command::Add(amount): Command, _: &Context) -> Reply {
-///         self.total = self.total.saturating_add(amount);
-///         Reply::Total(self.total)
-///     }
-/// }
-///
-/// impl Queries for Counter {
-///     type Query = Query;
-///     type Found = u64;
-///
-///     fn query(&self, Query::Total: Query) -> u64 { self.total }
-/// }
-///
-/// fn main() -> std::process::ExitCode {
-///     raft_core_host::Host::memory::<Counter>("counter").run()
-/// }
-/// ```
-#[cfg(doctest)]
-struct RepositoryReadme;
