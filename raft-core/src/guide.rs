@@ -15,8 +15,8 @@
 //!
 //! # Other documents
 //!
-//! The repository has the upgrade notes in `docs/operating/upgrading.md`, and the index of tests in
-//! `raft-core/tests/README.md`.
+//! The repository has the runbook in `docs/operating/runbook.md`, the upgrade notes in
+//! `docs/operating/upgrading.md`, and the index of tests in `raft-core/tests/README.md`.
 
 // The pages are also read as Markdown, so each ends with link definitions that lead to files. The
 // first definition of a label wins, so in rustdoc the definitions below replace them.
@@ -56,6 +56,7 @@ pub mod evolution {}
 #[doc = include_str!("../docs/features.md")]
 pub mod features {}
 
+/// [a-large-state-in-memory]: crate::guide::recipes#a-large-state-in-memory
 /// [a-panic-in-apply]: crate::guide::operations#a-panic-in-apply
 /// [diverged-replicas]: crate::guide::operations#diverged-replicas
 /// [evolution]: crate::guide::evolution
@@ -75,6 +76,7 @@ pub mod internals {}
 /// [adding-a-field-such-as-created_at]: crate::guide::evolution#adding-a-field-such-as-created_at
 /// [evolution]: crate::guide::evolution
 /// [if-a-build-is-refused]: crate::guide::evolution#if-a-build-is-refused
+/// [runbook]: crate::guide#other-documents
 /// [slow-and-large-states]: crate::guide::guarantees#slow-and-large-states
 /// [storing-json]: crate::guide::recipes#storing-json
 /// [upgrade notes]: crate::guide#other-documents
@@ -86,6 +88,7 @@ pub mod operations {}
 pub mod paper {}
 
 /// [limits]: crate::guide::evolution#limits
+/// [reads]: crate::guide::guarantees#reads
 ///
 #[doc = include_str!("../docs/queries.md")]
 pub mod queries {}
@@ -115,6 +118,12 @@ pub mod types {}
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
+
+/// Runs the two recipes that the page shows without a `main`.
+#[cfg(doctest)]
+#[doc = concat!("```\n", include_str!("../tests/recipes/following.rs"), "```")]
+#[doc = concat!("```\n", include_str!("../tests/recipes/lock.rs"), "```")]
+struct Recipes;
 
 #[cfg(test)]
 mod tests {

@@ -84,8 +84,8 @@
 //! put the result into the command.
 //!
 //! For fault tolerance, run the same program on three or five machines. Every member accepts
-//! commands and reads. [Forming a cluster](guide::cluster) shows how to do that with TLS, from a
-//! list of members or by discovery through DNS.
+//! commands and reads. `Host` and `embedded::Operator` of `raft-core-host` form such a cluster for
+//! you. [Forming a cluster](guide::cluster) shows how to do that with bare nodes.
 //!
 //! # One way for each need
 //!
@@ -129,6 +129,7 @@
 //! |---|---|---|
 //! | in memory, rebuilt at every start | [`StateMachine`] | [`NodeBuilder::start`] |
 //! | on disk, in typed tables | `RedbMachine` of the crate `raft-core-redb` | its `Store::start` |
+//! | in an SQLite database | `SqliteMachine` of the crate `raft-core-sqlite` | its `Store::start` |
 //! | on disk, in a store of your own | [`OnDiskStateMachine`] | [`NodeBuilder::start_on_disk`] |
 //!
 //! A state in memory gives you a [`TypedNode`]. [`TypedNode::node`] returns the underlying

@@ -85,7 +85,41 @@ use crate::types::status::Status;
 /// A running member of a cluster. The handle is cheap to clone; dropping the last clone halts the
 /// node.
 ///
-#[doc = include_str!("node/methods.md")]
+/// # Methods by task
+///
+/// - **Start a node:** [`Node::builder`], [`Node::assemble`], [`Node::start`]
+/// - **Form a cluster:** [`Node::bootstrap`], [`Node::waiting_for`], [`Node::release_promise`]
+/// - **Write:** [`Node::propose`], [`Node::propose_batch`], [`Node::propose_stream`],
+///   [`Node::propose_in_term`]
+/// - **Retry a write safely:** [`Node::propose_request`], [`Node::propose_once`],
+///   [`Node::try_propose_once`], [`Node::open_session`], [`Node::open_session_as`],
+///   [`Node::resume_session`], [`Node::set_key_limits`], [`Node::key_limits`],
+///   [`Node::position_of_forgotten_reply`]
+/// - **Read:** [`Node::wait_for_read`], [`Node::query`], [`Node::applied`],
+///   [`Node::is_foreign_position`]
+/// - **Follow applied commands:** [`Node::subscribe`], [`Node::command_at`]
+/// - **Change the membership:** [`Node::add_learner`], [`Node::promote`], [`Node::replace`],
+///   [`Node::remove`], [`Node::quorum_after`]
+/// - **Inspect the members:** [`Node::members`], [`Node::own_member`], [`Node::lag`],
+///   [`Node::silence`], [`Node::is_replaced`], [`Node::refusals`]
+/// - **Work with the leader:** [`Node::while_leading`], [`Node::transfer_leadership`],
+///   [`Node::set_leader_priority`], [`Node::reaches_leader`], [`Node::blocked_timers`]
+/// - **Take snapshots and backups:** [`Node::take_snapshot`], [`Node::begin_fresh_backup`],
+///   [`Node::begin_backup`], [`Node::backup`], [`Node::owns_backup`]
+/// - **Answer a probe:** [`Node::readiness`]; its parts include [`Node::predecessor`] and
+///   [`Node::awaited_voters`]
+/// - **Monitor:** [`Node::status`], [`Node::watch_status`], [`Node::events`], [`Node::metrics`],
+///   [`Node::metric_families`], [`Node::storage_health`], [`Node::free_bytes`],
+///   [`Node::certificate_expiry`], [`Node::is_fenced`], [`Node::fence_reason`],
+///   [`Node::task_errors`], [`Node::build_id`]
+/// - **Check clocks and latency:** [`Node::log_time`], [`Node::accept_clock`],
+///   [`Node::round_trips`], [`Node::max_round_trip`], [`Node::advised_round_trip`]
+/// - **Identify the node:** [`Node::cluster_id`], [`Node::lineage_id`], [`Node::incarnation`],
+///   [`Node::knows`], [`Node::signing_key`], [`Node::sign`]
+/// - **Connect your own services:** [`Node::channel`], [`Node::local_addr`], [`Node::watch_tls`]
+/// - **Finish an upgrade:** [`Node::finish_upgrade`], [`Node::is_upgrade_finished`],
+///   [`Node::enable_strict_mode`], [`Node::stored_versions`]
+/// - **Stop:** [`Node::shutdown`], [`Node::shutdown_within`], [`Node::halt`], [`Node::stopped`]
 #[doc(alias("Raft", "RawNode", "NodeHost"))]
 #[derive(Clone, Debug)]
 pub struct Node {

@@ -1,4 +1,4 @@
-//! raft-core's guide, which is read both as Markdown and in rustdoc, and its index of tests.
+//! The guides, which are read both as Markdown and in rustdoc, and raft-core's index of tests.
 
 use crate::links::local_targets;
 use crate::source::{Source, Violation, line_of};
@@ -7,19 +7,35 @@ fn find<'a>(sources: &'a [Source], path: &str) -> Option<&'a Source> {
     sources.iter().find(|source| source.path.strip_prefix("raft-core/") == Some(path))
 }
 
-/// Reports links and examples of the guide that work in only one of its two forms.
+/// The host's guides, each with the file that includes it.
+const HOST_PAGES: [(&str, &str); 4] = [
+    ("BACKUPS.md", "host/src/lib.rs"),
+    ("EXISTING.md", "host/src/embedded.rs"),
+    ("README.md", "host/src/lib.rs"),
+    ("TENANTS.md", "host/src/lib.rs"),
+];
+
+/// Reports links and examples of the guides that work in only one of their two forms.
 pub(crate) fn check_pages(sources: &[Source]) -> Vec<Violation> {
-    let module = &find(sources, "src/guide.rs").unwrap().text;
     let mut violations = Vec::new();
     for page in sources {
         let Some(name) = page.path.strip_prefix("raft-core/docs/") else { continue };
-        let include = format!("../docs/{name}");
-        let item = module.split("\n\n").find(|item| item.contains(&include)).expect(name);
-        let definitions: Vec<&str> =
-            item.lines().filter_map(|it| it.strip_prefix("/// ")).collect();
-        violations.extend(check_page(&definitions.join("\n"), page));
+        let module = find(sources, "src/guide.rs").unwrap();
+        violations.extend(check_page(&definitions(module, &format!("../docs/{name}")), page));
+    }
+    for (name, module) in HOST_PAGES {
+        let page = find(sources, &format!("host/{name}")).unwrap();
+        let module = find(sources, module).unwrap();
+        violations.extend(check_page(&definitions(module, &format!("../{name}")), page));
     }
     violations
+}
+
+/// Returns the documentation that `module` has before it includes the page at `path`.
+fn definitions(module: &Source, path: &str) -> String {
+    let item = module.text.split("\n\n").find(|item| item.contains(path)).expect(path);
+    let lines = item.lines().filter_map(|it| it.strip_prefix("/// ").or(it.strip_prefix("//! ")));
+    Vec::from_iter(lines).join("\n")
 }
 
 /// Checks a page before which rustdoc reads the link `definitions` of its module.
@@ -46,24 +62,41 @@ fn check_page(definitions: &str, page: &Source) -> Vec<Violation> {
 
 /// Returns `true` if a link's target in rustdoc fits its target in Markdown.
 fn agree(markdown: &str, rustdoc: &str) -> bool {
+    if let Some(page) = rustdoc.strip_prefix("raft_core::guide::") {
+        return markdown.replace(".md", "") == format!("../docs/{page}");
+    }
     match rustdoc.strip_prefix("crate::guide::") {
         Some(page) => page == markdown.replace(".md", ""),
-        None => rustdoc.starts_with("crate::") || rustdoc.starts_with('#'),
+        None => ["crate::", "mod@crate::", "crate#", "#"].iter().any(|it| rustdoc.starts_with(it)),
     }
+}
+
+/// Reports the programs in `tests/recipes` that do not contain an example of the recipes.
+pub(crate) fn check_recipes(sources: &[Source]) -> Vec<Violation> {
+    let page = &find(sources, "docs/recipes.md").unwrap().text;
+    let blocks = page.split("```rust").skip(1);
+    let examples =
+        Vec::from_iter(blocks.filter_map(|it| it.split_once('\n')?.1.split("```").next()));
+
+    let programs = sources.iter().filter(|it| it.path.starts_with("raft-core/tests/recipes/"));
+    assert_ne!(programs.clone().count(), 0);
+    let differing = programs.filter(|program| !examples.iter().any(|it| program.text.contains(it)));
+    differing.map(|program| program.violation(1, "recipes.md shows other code")).collect()
 }
 
 /// Reports rows of the index that name no test, or a test that does not exist.
 pub(crate) fn check_index(sources: &[Source]) -> Vec<Violation> {
     let page = find(sources, "tests/README.md").unwrap();
-    assert!(page.text.matches(".rs::").count() > 80, "the index has lost its tests");
+    assert!(page.text.matches(".rs").count() > 80, "the index has lost its tests");
     let mut violations = Vec::new();
     for (index, row) in page.text.lines().enumerate().filter(|(_, it)| it.starts_with("| ")) {
         let is_heading =
             ["| feature |", "| scenario |", "| report |"].iter().any(|it| row.starts_with(it));
-        if !is_heading && !row.contains(".rs::") && !row.contains("`raft-core-sim`") {
+        if !is_heading && !row.contains(".rs") && !row.contains("`raft-core-sim`") {
             violations.push(page.violation(index + 1, "this row names no test".to_owned()));
         }
-        for (file, name) in row.split('`').filter_map(|code| code.split_once(".rs::")) {
+        for (file, name) in row.split('`').filter_map(|code| code.split_once(".rs")) {
+            let name = name.trim_start_matches("::");
             if !find(sources, &format!("{file}.rs")).is_some_and(|it| has_test(&it.text, name)) {
                 violations.push(page.violation(index + 1, format!("{file}.rs has no test {name}")));
             }
@@ -72,7 +105,11 @@ pub(crate) fn check_index(sources: &[Source]) -> Vec<Violation> {
     violations
 }
 
+/// Returns `true` if `code` has the test of that name, or any test if the name is empty.
 fn has_test(code: &str, name: &str) -> bool {
+    if name.is_empty() {
+        return code.contains("#[test]") || code.contains("#[tokio::test");
+    }
     let declared = format!("fn {name}() ");
     let mut lines = code.lines().rev();
     lines.any(|line| line.contains(&declared)) && lines.take(4).any(|line| line.contains("test"))

@@ -95,8 +95,18 @@ fn links_lead_to_files_and_headings() {
 }
 
 #[test]
+fn the_runbook_has_the_sections_that_alerts_and_messages_name() {
+    none(links::check_runbook(&maintained()));
+}
+
+#[test]
 fn the_guide_reads_well_as_markdown_and_in_rustdoc() {
     none(guide::check_pages(&maintained()));
+}
+
+#[test]
+fn the_recipes_show_the_code_that_their_tests_run() {
+    none(guide::check_recipes(&maintained()));
 }
 
 #[test]
