@@ -8,15 +8,27 @@ export SEATS_IMAGE=127.0.0.1:0/seats:1
 # Runs a line that the tutorial must have, like `manual`.
 taught() { page=$tutorial manual "$@"; }
 
-# Prints the tutorial's lines from one pattern to another.
-passage() { sed -n "/$1/,/$2/p" "$tutorial"; }
+# Runs a line of the steps for the stack of 0.1.2.
+advised() { page=docs/operating/upgrading-older.md manual "$@"; }
+
+# Prints the tutorial's lines from one pattern to another, or to the end of their block.
+passage() { sed -n "/$1/,/${2:-^\`\`\`}/p" "$tutorial" | grep -v '^```'; }
+
+# Runs lines on host a, in a shell that has the tutorial's program and functions.
+follow() {
+  local lines
+  lines=$(grep '^inside()' "$tutorial" && passage '^roll()' && echo "$1")
+  on a "PATH=\$PWD/target/debug:\$PATH timeout 600 bash -ec ${lines@Q}"
+}
+
+deploy_seats() { on a "$(grep '^SUM=.* docker stack deploy' "$tutorial" || echo false)"; }
 
 # Runs a command of `seats` in a node of a host.
 seats_at() { at "$1" exec "$(at "$1" ps --quiet --latest --filter name=seats_ --filter health=healthy)" /seats "${@:2}"; }
 has_no_seats() { [[ -z $(at "$1" ps --all --quiet --filter name=seats_) ]]; }
 all_seats_vote() { seats_at "$1" health && says '"answering":3' seats_at "$1" status --json; }
 
-# Calls a node from its host, since no port is published: `call_seats HOST ROUTE JSON`.
+# Calls a node from its host, which needs no published port: `call_seats HOST ROUTE JSON`.
 call_seats() {
   local address
   address=$(at "$1" network inspect docker_gwbridge |
@@ -40,10 +52,13 @@ copy_seats() { taught a 'docker save $SEATS_IMAGE | ssh MACHINE docker load' "ss
 label_seats() { taught a 'docker node update --label-add seats_nodeN=data MACHINE' "nodeN=node$1" "MACHINE=host-$2"; }
 unlabel_seats() { taught a 'docker node update --label-rm seats_nodeN MACHINE' "nodeN=node$1" "MACHINE=host-$2"; }
 
+# Prints the stack of 0.1.3, which had no ports, and secrets with fixed names.
+stack_of_0_1_3() { passage '^version:' ^END | sed '$d; /^ *ports:/d; s/name: [a-z_]*$SUM, //'; }
+
 # Runs the stack of 0.1.2, with all tasks on one host.
 deploy_old_seats() {
   {
-    sed '/^services:/q' "$lab/a/stack.yml"
+    stack_of_0_1_3 | sed -n '1,/^services:/p'
     cat <<END
   seats:
     <<: *node
@@ -53,13 +68,13 @@ deploy_old_seats() {
     deploy: {replicas: 3, endpoint_mode: dnsrr, placement: {constraints: [node.hostname == host-$1]}}
 volumes: {data: {name: "seats_data{{.Task.Slot}}"}, backups: {}}
 END
-    sed -n '/^volumes:/d; /^networks:/,$p' "$lab/a/stack.yml"
+    stack_of_0_1_3 | sed -n '/^volumes:/d; /^networks:/,$p'
   } >"$lab/a/old.yml"
   on a 'docker stack deploy --resolve-image never -c old.yml seats'
   wait_until "a cluster on host $1" all_seats_vote "$1"
 }
 
-# The old stack has begun empty on host b. The tutorial's steps bring back the cluster of host a.
+# The old stack has begun empty on host b. The manual's steps bring back the cluster of host a.
 step_seats_strays() {
   local host number
   install -D --strip "$seats" "$lab/a/target/debug/seats"
@@ -69,19 +84,19 @@ step_seats_strays() {
   for host in a b; do
     deploy_old_seats "$host"
     wait_until "a sale" buy_seat "guest-of-$host" "$host"
-    taught a 'docker service rm seats_seats'
+    advised a 'docker service rm seats_seats'
     wait_until "the old containers to go" has_no_seats "$host"
   done
 
   for host in a b; do
-    taught "$host" 'docker run --rm -v seats_dataN:/data -v seats_backups:/backups $SEATS_IMAGE backup /backups/dataN.backup --json' \
+    advised "$host" 'docker run --rm -v seats_dataN:/data -v seats_backups:/backups $SEATS_IMAGE backup /backups/dataN.backup --json' \
       dataN=data1 | tee "$work/volume-$host"
-    says "guest-of-$host" taught "$host" \
+    says "guest-of-$host" advised "$host" \
       'docker run --rm --tmpfs /tmp -v seats_backups:/backups $SEATS_IMAGE dump --backup /backups/dataN.backup' dataN=data1
   done
   [[ $(jq .cluster_id "$work/volume-a") != "$(jq .cluster_id "$work/volume-b")" ]]
   for number in 1 2 3; do label_seats "$number" a; done
-  taught a 'docker stack deploy --resolve-image never -c stack.yml seats'
+  deploy_seats
   echo guest-of-a >"$work/acknowledged"
   wait_until "the first cluster" all_seats_vote a
   wait_until "its seat" has_all_writes seat_holders a
@@ -94,6 +109,119 @@ step_seats_spread() {
   wait_until "node2 to vote" seats_at b health
   unlabel_seats 3 a
   label_seats 3 c
+  seats_are_back
+}
+
+# Prints a node's name for each start or end of its containers after a moment, in the order of time.
+seats_events() {
+  local host
+  for host in a b c; do
+    at "$host" ps --all --quiet --filter name=seats_node |
+      xargs --no-run-if-empty docker --host "unix://$lab/$host/docker.sock" inspect \
+        --format '{{.State.StartedAt}} {{.Config.Hostname}}{{println}}{{.State.FinishedAt}} {{.Config.Hostname}}'
+  done | LC_ALL=C sort | LC_ALL=C awk -v "since=$1" '$1 > since { print $2 }' | xargs
+}
+
+moment() { date --utc +%FT%T.%N; }
+
+# Runs a line on the machine outside the Swarm, which has only `ca.pem`: `as_caller NODE TOKEN LINE`.
+as_caller() {
+  install -D "$lab/a/certs/ca.pem" "$lab/home/certs/ca.pem"
+  ip netns exec telegraph-home env --chdir "$lab/home" 'no_proxy=*' "machine=$(address_of "${homes[$1]}")" "token=$2" \
+    timeout 20 bash -c "$3"
+}
+
+# The tutorial's call, at a node: `buy_outside NODE TOKEN [NAME]`.
+buy_outside() {
+  as_caller "$1" "$2" "$(grep '^curl .*$machine:8001' "$tutorial" | sed "s/:8001/:800$1/; s/carol/${3:-carol}/")"
+}
+
+buy_anywhere() { buy_outside $((RANDOM % 3 + 1)) "$(<"$work/token")" "$1" | grep '"Seat"'; }
+
+# Runs a command while seats are sold. It must restart each node once, and never two at a time.
+in_turn() {
+  local began writer
+  trap 'rm -f "$work/writing"' EXIT
+  touch "$work/writing"
+  keep_writing buy_anywhere &
+  writer=$! began=$(moment)
+  "$@"
+  [[ $(seats_events "$began") == 'node1 node1 node2 node2 node3 node3' ]]
+  wait_until "two more sales" has_acknowledged $(($(wc -l <"$work/acknowledged") + 2))
+  rm "$work/writing"
+  wait "$writer"
+  wait_until "all seats" has_all_writes seat_holders a
+}
+
+serves_new_certificate() {
+  as_caller "$1" '' "curl -sSf --cacert certs/ca.pem -o /dev/null -w '%{certs}' https://\$machine:800$1/livez" |
+    sed -n '/^-----BEGIN/,/^-----END/p' | diff - "$lab/a/certs/node.pem"
+}
+
+# Renews the certificate, and replaces one caller's token by another's: `change_secrets OLD NEW`.
+change_secrets() {
+  local number old new before lines
+  old=$(<"$work/token") before=$(<"$lab/a/certs/node.pem")
+  lines=$(passage '^machine=' ^roll | sed "s/ till / $2 /")
+  # The writer must go on with the old token until all nodes know the new one.
+  in_turn follow "$lines; echo \$token >$work/new-token"
+  new=$(<"$work/new-token")
+  [[ $(<"$lab/a/certs/node.pem") != "$before" ]]
+  for number in 1 2 3; do
+    serves_new_certificate "$number"
+    wait_until "node$number to take the old token" says '"Seat"' buy_outside "$number" "$old"
+  done
+
+  echo "$new" >"$work/token"
+  in_turn follow "$(passage '^seats token revoke' | sed "s/ shop / $1 /")"
+  for number in 1 2 3; do
+    wait_until "node$number to take the new token" says '"Seat"' buy_outside "$number" "$new"
+    says '"status":401' buy_outside "$number" "$old"
+  done
+}
+
+# All nodes are on host a, whose address the certificate does not have yet.
+step_seats_secrets() {
+  local homes=([1]=a a a)
+  refuses "no alternative certificate subject name" buy_outside 1 "$(<"$work/token")"
+  change_secrets shop till
+}
+
+# The three machines go back to the stack of 0.1.3, and from there to the present one.
+step_seats_from_0_1_3() {
+  local homes=([1]=a b c) host
+  taught a 'docker stack rm seats'
+  for host in a b c; do wait_until "the containers to go" has_no_seats "$host"; done
+  for host in a b c; do wait_until "the network to go" on "$host" 'is_empty network name=seats_default'; done
+  stack_of_0_1_3 >"$lab/a/stack.yml"
+  on a 'docker stack deploy --resolve-image never -c stack.yml seats'
+  seats_are_back
+
+  in_turn follow "$(passage '^cat >stack.yml' ^END && echo roll)"
+  follow "seats certs renew --host $(address_of b) --host $(address_of c)"
+  change_secrets till kiosk
+}
+
+# Host b lacks the new image at first, and later node3 is down.
+step_seats_new_image() {
+  local homes=([1]=a b c) next=127.0.0.1:0/seats:2 began rolling host
+  began=$(moment)
+  refuses paused follow "$(passage "^export SEATS_IMAGE=.*:2")"
+  [[ $(seats_events "$began") == 'node1 node1 node2' ]]
+  taught a 'docker service rollback seats_nodeN' nodeN=node2
+  seats_are_back
+
+  for host in b c; do SEATS_IMAGE=$next copy_seats "$host"; done
+  at a service scale seats_node3=0
+  wait_until "node3 to be missed" says '"answering":2' seats_at a status --json
+  began=$(moment)
+  SEATS_IMAGE=$next follow roll >"$work/rolling" &
+  rolling=$!
+  wait_until "roll to wait" awk '/2 are needed/ { refusals++ } END { exit refusals < 3 }' "$work/rolling"
+  [[ -z $(seats_events "$began") ]]
+  at a service scale seats_node3=1
+  wait "$rolling"
+  [[ $(at a service ls --filter name=seats_ --format '{{.Image}}' | sort -u) == "$next" ]]
   seats_are_back
 }
 
@@ -112,7 +240,7 @@ step_seats_replacement() {
   manual a 'docker node demote HOST' HOST=host-c
   remove_host c a
   add_host c a
-  copy_seats c
+  SEATS_IMAGE=$(at a service ls --filter name=seats_node3 --format '{{.Image}}') copy_seats c
   label_seats 3 c
   seats_are_back
 }
