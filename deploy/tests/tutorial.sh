@@ -154,8 +154,7 @@ in_turn() {
 }
 
 serves_new_certificate() {
-  as_caller "$1" '' "curl -sSf --cacert certs/ca.pem -o /dev/null -w '%{certs}' https://\$machine:800$1/livez" |
-    sed -n '/^-----BEGIN/,/^-----END/p' | diff - "$lab/a/certs/node.pem"
+  says "$(<"$lab/a/certs/node.pem")" as_caller "$1" '' "curl --cacert certs/ca.pem --write-out '%{certs}' https://\$machine:800$1/livez"
 }
 
 # Renews the certificate, and replaces one caller's token by another's: `change_secrets OLD NEW`.
