@@ -203,7 +203,7 @@ step_seats_from_0_1_3() {
 
 # Host b lacks the new image at first, and later node3 is down.
 step_seats_new_image() {
-  local homes=([1]=a b c) next=127.0.0.1:0/seats:2 began rolling host
+  local next=127.0.0.1:0/seats:2 began rolling host
   began=$(moment)
   refuses paused follow "$(passage "^export SEATS_IMAGE=.*:2")"
   [[ $(seats_events "$began") == 'node1 node1 node2' ]]
