@@ -47,7 +47,10 @@ pub(super) async fn before_snapshot(
     file: &SnapshotFile,
 ) -> Result<(), CallError> {
     if file.upto().index < most_needed(peer) {
-        require_recent(peer, Some(file), needed_by(peer, vote).await?)?;
+        // A member that cannot be asked does not get its snapshot, which the operator must learn.
+        let needed = needed_by(peer, vote).await;
+        let needed = needed.inspect_err(|error| send_snapshot::report_failure(peer, error))?;
+        require_recent(peer, Some(file), needed)?;
     }
     Ok(())
 }

@@ -39,20 +39,20 @@ pub(crate) async fn send(
         return Err(CallError::from(Unreachable::from_string(why)).into());
     };
     peer.outbound.progress.audit.note_snapshot(peer.id);
-    let sent = transfer(peer, vote, file).await.inspect_err(|error| {
-        tracing::warn!(
-            member = peer.id, %error,
-            "failed to send a snapshot; will retry. If this repeats, see `error` and that \
-             member's log"
-        );
-        let said = format!("failed to send a snapshot to member {}: {error}", peer.id);
-        peer.snapshot_error.fail(said);
-    })?;
+    let sent = transfer(peer, vote, file).await.inspect_err(|error| report_failure(peer, error))?;
     peer.snapshot_error.clear();
     if sent.vote <= vote {
         sending.finish();
     }
     Ok(sent)
+}
+
+pub(super) fn report_failure(peer: &PeerClient, error: &dyn std::fmt::Display) {
+    tracing::warn!(
+        member = peer.id, %error,
+        "failed to send a snapshot; will retry. If this repeats, see `error` and that member's log"
+    );
+    peer.snapshot_error.fail(format!("failed to send a snapshot to member {}: {error}", peer.id));
 }
 
 fn check_fence(peer: &PeerClient) -> Result<(), Unreachable<TypeConfig>> {
