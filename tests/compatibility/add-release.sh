@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Records in releases/COMMIT what a release stores and offers, from its own programs and sources.
-# Needs git, GNU tar, faketime and sqlite3, and the tools of the scripts in record/.
+# Needs git, GNU tar and faketime, and the tools of the scripts in record/.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 here=$PWD/tests/compatibility
 : "${1:?usage: add-release.sh COMMIT}"
-hash faketime sqlite3
+hash faketime
 cargo build --locked --bins --examples --test compatibility
 release=$("$here/build-release.sh" "$1")
 records=$here/releases/$(basename "$release")

@@ -70,6 +70,11 @@ impl Programs {
         self.hashes_requests() && String::from_utf8_lossy(&help()).contains("--backup-log-every")
     }
 
+    /// Returns `true` from 0.1.4 on, which also brought the SQLite crate and closed histories.
+    pub(crate) fn judges_volumes(self) -> bool {
+        self.run("telegraph-manager", &["volume", "help", "judge"]).status.success()
+    }
+
     /// Returns `true` from 4261216 on, which also brought the relay, tables, packs and key limits.
     pub(crate) fn has_key_log(self) -> bool {
         self.run("telegraph-manager", &["help", "roster"]).status.success()

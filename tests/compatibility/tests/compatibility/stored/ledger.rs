@@ -1,5 +1,6 @@
 //! What an embedder with a store of its own has from 0.1.3 on: the example `ledger` on SQLite, with
-//! its import, its data directory, its backups and its archived log.
+//! its import, its data directory, its backups and its archived log. From 0.1.4 on, the same ledger
+//! also exists on `raft-core-sqlite`.
 
 use std::fs;
 use std::path::Path;
@@ -12,10 +13,11 @@ use tempfile::TempDir;
 
 use crate::site::programs::Programs::{self, New};
 use crate::site::request;
-use crate::stored::records::for_each_release_with;
+use crate::stored::records::{check_with_releases, for_each_release_with};
 use crate::stored::retries::words;
 
-const PROGRAM: &str = "examples/ledger";
+pub(super) const OWN_STORE: &str = "examples/ledger";
+pub(super) const SQLITE_STORE: &str = "examples/sqlite_ledger";
 
 /// The rows from before replication.
 const OLD_DATABASE: &str = "CREATE TABLE postings (reference TEXT, account TEXT, amount INTEGER);
@@ -29,51 +31,68 @@ struct Ledger {
 #[test]
 #[ignore = "needs the ledger from build-ledger.sh: .ci/run stored-data"]
 fn a_ledger_opens_whole_with_and_without_its_store() {
-    for_each_release_with("ledger", |records| {
-        check_postings(records.unpack("ledger").path());
-
-        let root = records.unpack("ledger");
-        fs::remove_dir_all(root.path().join("store")).unwrap();
-        check_postings(root.path());
-    });
+    for_each_release_with("ledger", |it| check_opening(it.unpack("ledger").path(), OWN_STORE));
 }
 
 #[test]
 #[ignore = "needs the ledger from build-ledger.sh: .ci/run stored-data"]
 fn the_archive_and_the_import_of_a_ledger_are_restored_whole() {
-    for_each_release_with("ledger", |records| {
-        let restored = |source| {
-            let root = records.unpack("ledger");
-            fs::remove_dir_all(root.path().join("store")).unwrap();
-            fs::remove_dir_all(root.path().join("data")).unwrap();
-            restore(root.path(), New, source);
-            root
-        };
-        check_postings(restored("~/backups --latest").path());
+    for_each_release_with("ledger", |it| check_restores(it.unpack("ledger").path(), OWN_STORE));
+}
 
-        let root = restored("~/import.backup");
-        let mut ledger = Ledger::start(root.path(), New, "");
-        assert_eq!([ledger.balance("cash"), ledger.balance("bank")], [100, 7]);
+#[test]
+fn a_database_of_the_sqlite_crate_opens_and_is_restored_whole() {
+    check_with_releases("sqlite", &write(New, SQLITE_STORE), |root| {
+        check_opening(root, SQLITE_STORE);
+        check_restores(root, SQLITE_STORE);
     });
 }
 
+fn check_opening(original: &Path, program: &str) {
+    check_postings(copy_without(original, &[]).path(), program);
+    check_postings(copy_without(original, &["store"]).path(), program);
+}
+
+fn check_restores(original: &Path, program: &str) {
+    let restored = |source| {
+        let root = copy_without(original, &["store", "data"]);
+        restore(root.path(), New, program, source);
+        root
+    };
+    check_postings(restored("~/backups --latest").path(), program);
+
+    let root = restored("~/import.backup");
+    let mut ledger = Ledger::start(root.path(), New, program, "");
+    assert_eq!([ledger.balance("cash"), ledger.balance("bank")], [100, 7]);
+}
+
+fn copy_without(original: &Path, folders: &[&str]) -> TempDir {
+    let root = tempfile::tempdir().unwrap();
+    let copied = clean_command("cp").arg("-a").arg(original.join(".")).arg(root.path()).status();
+    assert!(copied.unwrap().success());
+    folders.iter().for_each(|it| fs::remove_dir_all(root.path().join(it)).unwrap());
+    root
+}
+
 /// Leaves one posting in a snapshot, and two only in the log and its archived pieces.
-pub(super) fn write(programs: Programs) -> TempDir {
+pub(super) fn write(programs: Programs, program: &str) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path();
     fs::create_dir(root.join("store")).unwrap();
-    let mut sqlite = clean_command("sqlite3");
-    assert!(sqlite.arg(root.join("store/ledger.db")).arg(OLD_DATABASE).status().unwrap().success());
-    run(root, programs, "import ~/store/ledger.db ~/import.backup");
-    restore(root, programs, "~/import.backup");
+    // A node of the SQLite crate leaves the old file alone, and makes a database of its own.
+    let old = if program == OWN_STORE { "store/ledger.db" } else { "old.db" };
+    rusqlite::Connection::open(root.join(old)).unwrap().execute_batch(OLD_DATABASE).unwrap();
+    run(root, programs, program, &format!("import ~/{old} ~/import.backup"));
+    restore(root, programs, program, "~/import.backup");
 
-    let mut ledger = Ledger::start(root, programs, "--backup-dir=~/backups --backup-log-every=1s");
-    let attempt = |line| programs.run(PROGRAM, &words(root, line));
+    let mut ledger =
+        Ledger::start(root, programs, program, "--backup-dir=~/backups --backup-log-every=1s");
+    let attempt = |line| programs.run(program, &words(root, line));
     wait_until("the first backup is there", PATIENCE, || {
         attempt("cluster backups ~/backups").status.success()
     });
     ledger.post("sale", 25);
-    run(root, programs, "cluster backup --snapshot ~/snapshot.backup --data-dir ~/data");
+    run(root, programs, program, "cluster backup --snapshot ~/snapshot.backup --data-dir ~/data");
     ledger.post("too much", -1000);
     ledger.post("refund", -5);
     wait_until("all postings are archived", PATIENCE, || {
@@ -84,8 +103,8 @@ pub(super) fn write(programs: Programs) -> TempDir {
 }
 
 /// Each repeated posting must get its first reply, and change nothing.
-fn check_postings(root: &Path) {
-    let mut ledger = Ledger::start(root, New, "");
+fn check_postings(root: &Path, program: &str) {
+    let mut ledger = Ledger::start(root, New, program, "");
     assert_eq!([ledger.balance("cash"), ledger.balance("bank")], [120, 7]);
     assert_eq!(ledger.post("deposit", 5000), json!({ "Balance": 5120 }));
 
@@ -96,8 +115,8 @@ fn check_postings(root: &Path) {
     assert!(ledger.process.terminate().success());
 }
 
-fn restore(root: &Path, programs: Programs, source: &str) {
-    run(root, programs, &format!("cluster restore {source} {}", node_flags()));
+fn restore(root: &Path, programs: Programs, program: &str, source: &str) {
+    run(root, programs, program, &format!("cluster restore {source} {}", node_flags()));
 }
 
 fn node_flags() -> String {
@@ -109,12 +128,12 @@ fn node_flags() -> String {
 }
 
 impl Ledger {
-    fn start(root: &Path, programs: Programs, flags: &str) -> Ledger {
+    fn start(root: &Path, programs: Programs, program: &str, flags: &str) -> Ledger {
         for folder in ["store", "logs"] {
             fs::create_dir_all(root.join(folder)).unwrap();
         }
         if !root.join("certs").exists() {
-            run(root, programs, "cluster certs init --dir ~/certs");
+            run(root, programs, program, "cluster certs init --dir ~/certs");
         }
 
         let address = free_address().to_string();
@@ -124,7 +143,7 @@ impl Ledger {
             node_flags()
         );
         let log = root.join("logs/ledger.log");
-        let mut process = programs.process(PROGRAM, words(root, &serve), log, 0);
+        let mut process = programs.process(program, words(root, &serve), log, 0);
         process.start();
         Ledger { address, process }
     }
@@ -152,7 +171,7 @@ impl Ledger {
     }
 }
 
-fn run(root: &Path, programs: Programs, command: &str) {
-    let output = programs.run(PROGRAM, &words(root, command));
+fn run(root: &Path, programs: Programs, program: &str, command: &str) {
+    let output = programs.run(program, &words(root, command));
     assert!(output.status.success(), "{command}: {}", shown(&output));
 }

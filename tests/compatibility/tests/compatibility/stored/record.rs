@@ -62,7 +62,11 @@ fn a_release_is_recorded() {
         pack(&records, "archive", retries::write_archive(Old).path());
         pack(&records, "credentials", credentials::write(Old).path());
         pack(&records, "library", library::write(Old).path());
-        pack(&records, "ledger", ledger::write(Old).path());
+        pack(&records, "ledger", ledger::write(Old, ledger::OWN_STORE).path());
+    }
+    if Old.judges_volumes() {
+        pack(&records, "sqlite", ledger::write(Old, ledger::SQLITE_STORE).path());
+        pack(&records, "set-back", retries::write_two_pasts(Old).path());
     }
     record_messenger(&records);
     record_members(&records, Kind::Typed);

@@ -1,13 +1,13 @@
 //! What a hosted service stores from 0.1.2 on: the hashes of requests, replies, the jump of its
 //! term, the floor of log time, and encrypted backups of a running node. From 0.1.3 on, it can also
-//! archive its log.
+//! archive its log, and from 0.1.4 on, it closes a history from which it was set back.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use regex::Regex;
 use serde_json::{Value, json};
-use telegraph_service::testing::{PATIENCE, free_address, shown, text, wait_until};
+use telegraph_service::testing::{PATIENCE, clean_command, free_address, shown, text, wait_until};
 use tempfile::TempDir;
 
 use crate::site::programs::Programs::{self, New};
@@ -42,6 +42,52 @@ fn an_archived_log_is_restored_to_each_of_its_commands() {
         assert_eq!(state, json!({ "holders": ["alice"] }));
         check_marks(Path::new(first).parent().unwrap());
     });
+}
+
+#[test]
+fn a_closed_history_stays_apart_until_it_is_abandoned() {
+    check_with_releases("set-back", &write_two_pasts(New), |root| {
+        let dump = "dump --backup ~/backups --latest";
+        let refusal = shown(&New.run(PROGRAM, &words(root, dump)));
+        assert!(refusal.contains("has two pasts"), "{refusal}");
+
+        fs::write(closed_history(root).unwrap().join("abandoned"), "").unwrap();
+        assert_eq!(ask(New, root, dump), json!({ "holders": ["alice"] }));
+    });
+}
+
+fn closed_history(root: &Path) -> Option<PathBuf> {
+    let mut folders = fs::read_dir(root.join("backups")).unwrap().map(|it| it.unwrap().path());
+    folders.find(|it| it.join("closed").exists())
+}
+
+/// Leaves the purchase of bob only in a history that the node has closed.
+pub(super) fn write_two_pasts(programs: Programs) -> TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path();
+    add_token(root, programs);
+    let flags = words(root, "--backup-dir=~/backups --backup-log-every=1s");
+    let latest = || shown(&programs.run(PROGRAM, &words(root, "dump --backup ~/backups --latest")));
+    let sell = |name: &str| {
+        let mut seats = Seats::start_with(root, programs, &flags);
+        seats.buy(name);
+        wait_until("the purchase is archived", PATIENCE, || latest().contains(name));
+        assert!(seats.process.terminate().success());
+    };
+
+    sell("alice");
+    let [data, copy] = ["data", "copy"].map(|it| root.join(it));
+    assert!(clean_command("cp").arg("-a").args([&data, &copy]).status().unwrap().success());
+    sell("bob");
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(copy, data).unwrap();
+
+    let mut seats = Seats::start_with(root, programs, &flags);
+    wait_until("a new history has begun", PATIENCE, || {
+        closed_history(root).is_some() && latest().contains("has two pasts")
+    });
+    seats.process.kill();
+    directory
 }
 
 /// The empty files of a history say all by their names, so every release must give them one form.
