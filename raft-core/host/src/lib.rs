@@ -128,7 +128,7 @@ pub mod tenants {}
 /// [reference]: mod@crate::reference
 /// [runbook]: crate#other-documents
 /// [tenants]: crate::tenants
-/// [upgrading-older]: crate#other-documents
+/// [upgrading]: crate#other-documents
 ///
 #[doc = include_str!("../TUTORIAL.md")]
 #[cfg(not(doctest))] // Its program is the example `seats`, which other tests run.

@@ -8,11 +8,12 @@ fn find<'a>(sources: &'a [Source], path: &str) -> Option<&'a Source> {
 }
 
 /// The host's guides, each with the file that includes it.
-const HOST_PAGES: [(&str, &str); 4] = [
+const HOST_PAGES: [(&str, &str); 5] = [
     ("BACKUPS.md", "host/src/lib.rs"),
     ("EXISTING.md", "host/src/embedded.rs"),
     ("README.md", "host/src/lib.rs"),
     ("TENANTS.md", "host/src/lib.rs"),
+    ("TUTORIAL.md", "host/src/lib.rs"),
 ];
 
 /// Reports links and examples of the guides that work in only one of their two forms.
