@@ -412,7 +412,8 @@ stage_swarm_layouts() {
   conda_tool minio 2025.01.20 minio-server
   unpack docker-registry
   PATH=$PATH:$tools/docker-registry/usr/bin
-  drill_hosts two_hosts from_file one_host tutorial
+  drill_hosts two_hosts from_file
+  drill_hosts one_host tutorial
 }
 
 stage_live_alerts() {

@@ -380,7 +380,10 @@ restore() {
 check_bucket() {
   local better
   [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || return 0
-  if ! better=$(managers_job "$holder" --mount "$(data_mount "$survivor")" "$tool" volume newer /data "$TELEGRAPH_BACKUP_URL"); then
+  if ! can_judge "$tool"; then
+    echo "warning: the bucket may have later writes. To compare it, name an image of 0.1.4 or later in TELEGRAPH_TAG" >&2
+    return 0
+  elif ! better=$(managers_job "$holder" --mount "$(data_mount "$survivor")" "$tool" volume newer /data "$TELEGRAPH_BACKUP_URL"); then
     echo "warning: the bucket was not compared with this data, and may have later writes" >&2
     return 0
   fi
@@ -414,7 +417,8 @@ recover() {
 set_aside() {
   local host found findings names
   host=$(host_named "$1")
-  found=$(all_volumes "$tool" "$(voter_services)") || refuse "Nothing was changed. This needs an image of 0.1.4 or later on all hosts."
+  can_judge "$tool" || refuse "this needs an image of 0.1.4 or later on all hosts. Name it in TELEGRAPH_TAG"
+  found=$(all_volumes "$tool" "$(voter_services)")
   findings=$(judge_host "$tool" "$host" <<<"$found")
   [[ -n $findings ]] || { echo "$1 has no data to set aside."; return; }
 

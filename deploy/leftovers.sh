@@ -15,6 +15,8 @@ all_volumes() {
 # the other hosts: `judge_host IMAGE HOST`. The verdict is `abandoned`, `foreign` or `unknown`.
 judge_host() { docker run --rm --interactive --network none "$1" volume judge "$2"; }
 
+can_judge() { docker run --rm --network none "$1" volume judge --help &>/dev/null; }
+
 # Prints the hosts of `homes` on which a new label would start voters.
 new_homes() {
   local service home
@@ -28,10 +30,16 @@ check_new_homes() {
   local new found home name findings code=0
   new=$(new_homes)
   [[ -n $new ]] || return 0
-  if ! found=$(all_volumes "$2" "$(services_in "$1")" 2>/dev/null); then
+  if ! can_judge "$2"; then
     ! has_stack || echo "warning: the new hosts were not checked for old data, which needs an image of 0.1.4 or later" >&2
     return 0
   fi
+
+  # A host that joins can cause an election, and a cluster without a leader proves nothing.
+  [[ -z $(running_voters) ]] || TELEGRAPH_PATIENCE=30 wait_until "a leader" manager health 2>/dev/null || true
+  # Once a host has its label, it is never examined again.
+  found=$(all_volumes "$2" "$(services_in "$1")") || [[ -n ${is_forced:-} ]] ||
+    refuse "Nothing was changed, because the volumes of the hosts were not examined. Repeat this command." || return
 
   for home in $new; do
     name=$(host_name "$home")
@@ -64,6 +72,13 @@ is_placed_at() {
     grep -E "\.${1##*-} (Running|Ready)$" >/dev/null
 }
 
+# Whether a service has a manager on a host that serves, and is not among some: `has_other_member SERVICE HOST MANAGER...`.
+# `found` has the lines of `all_volumes`.
+has_other_member() {
+  awk -v service="$1" -v host="$2" -v given=" ${*:3} " '
+    $1 == host && $3 ~ "^" service "-[0-9]+$" && / serving / && !index(given, " " $3 " ") { has = 1 } END { exit !has }' <<<"$found"
+}
+
 # Stops these managers on a host, and moves their data into subfolders: `set_aside_at IMAGE HOST MANAGER...`.
 set_aside_at() {
   local name code=0 has_standby='' mounts=() paths=()
@@ -72,8 +87,13 @@ set_aside_at() {
     mounts+=(--mount "$(data_mount "$name" "/volumes/$name")")
     paths+=("/volumes/$name")
     is_placed_at "$name" "$2" || continue
-    # Voters leave a host that loses their label, and the next `up.sh` gives it back.
-    if [[ $name == public-* ]]; then has_standby=yes; else set_home "${name%-*}" || return; fi
+    # All voters leave a host that loses their label, and the next `up.sh` gives it back. Members must stay, so beside
+    # them only a manager that keeps ending is set aside, between two of its starts.
+    if [[ $name == public-* ]]; then
+      has_standby=yes
+    elif ! has_other_member "${name%-*}" "${@:2}"; then
+      set_home "${name%-*}" || return
+    fi
   done
 
   [[ -z $has_standby ]] || quietly "${update[@]}" --constraint-add "node.id!=$2" || return

@@ -33,7 +33,8 @@ x-manager: &manager
   networks:
     telegraph:
       aliases: [identity-manager]
-  volumes: ["data:/data", "${TELEGRAPH_BACKUPS:-backups}:/backups"]
+  # `docker service update` sorts them like this, and another order would restart the tasks.
+  volumes: ["${TELEGRAPH_BACKUPS:-backups}:/backups", "data:/data"]
   secrets:
     - {source: ca, target: ca.pem, uid: "65532", mode: 0400}
     - {source: certificate, target: manager.pem, uid: "65532", mode: 0400}

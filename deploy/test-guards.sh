@@ -266,7 +266,8 @@ test_no_probe_that_restarts_a_node_asks_for_its_readiness() {
 mock_return() {
   mock_zone
   export homes='manager-a a'
-  mock_job() { [[ -z ${is_old:-} ]]; }
+  mock_job() { [[ -z ${is_busy:-} ]]; }
+  can_judge() { [[ -z ${is_old:-} ]]; }
   judge_host() { [[ -z $verdict ]] || echo "$verdict manager-a-1 has old data"; }
 }
 
@@ -282,6 +283,16 @@ test_only_a_proof_keeps_a_returning_host_from_its_label() {
   verdict=abandoned labelled=a ends 0 '^$' "${check[@]}"
   verdict=abandoned tasks_on=a ends 0 '^$' "${check[@]}"
   verdict=abandoned is_old=yes ends 0 'not checked for old data' "${check[@]}"
+  verdict='' is_busy=yes ends 1 'were not examined. Repeat' "${check[@]}"
+}
+
+test_no_member_is_stopped_with_the_manager_beside_it() {
+  mock_return
+  is_placed_at() { true; }
+  set_home() { echo "$1 leaves"; }
+  export found=$'a a manager-a-1 members=x serving T1-I9 c1\na a manager-a-2 stopped T1-I5 c1'
+  ends 0 '^$' set_aside_at image a manager-a-2
+  ends 0 'manager-a leaves' set_aside_at image a manager-a-{1,2}
 }
 
 test_data_is_set_aside_without_a_question_only_with_a_proof() {

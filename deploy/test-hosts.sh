@@ -31,7 +31,8 @@ for name in "${@:-three_zones}"; do
     two_hosts) steps+=(pair moved_tag cut_off without_a return_a rival three_and_two without_b return_b) ;;
     from_file) steps+=(hosts file_install file_upgrade file_restore) ;;
     one_host) steps+=(spread gathering strays stray_recovery pinned_power_cuts) ;;
-    tutorial) steps+=(hosts seats_strays seats_spread seats_power_cuts seats_replacement) ;;
+    tutorial)
+      steps+=(hosts seats_strays seats_secrets seats_spread seats_from_0_1_3 seats_new_image seats_power_cuts seats_replacement) ;;
     *) steps+=("$name") ;;
   esac
 done

@@ -25,7 +25,8 @@ step_spread() {
 }
 
 step_gathering() {
-  local name before
+  # shellcheck disable=SC2034 # `manual` reads it.
+  local name before page=docs/operating/upgrading-older.md
   set_availability pause c
   for name in $(voters_on c); do
     manual c "manager member can-restart NAME && docker stop \$(container_of NAME)" "NAME=$name"

@@ -168,6 +168,8 @@ step_return_b() {
   refuses 'manager-b-1 was removed' manual a 'deploy/up.sh --no-people --publish PORT' PORT=8000
   manual a 'deploy/data.sh set-aside HOST' HOST=host-b
   manual a 'deploy/up.sh --no-people --publish PORT' PORT=8000
+  wait_until "five voters" on a 'has_voters 5'
+  manual a renew_roster
   serves_guest b guest5
   is_whole_pair
 }

@@ -158,7 +158,7 @@ impl Life {
             let limit = status::answer_timeout(&self.node);
             let mut addresses = self.neighbourhood.nearby(limit).await;
 
-            // A healthy cluster thus opens no connection for this.
+            // Members are no rivals. Those that DNS lists by another address are still asked.
             for record in self.node.members().iter() {
                 addresses.remove(&record.member.address);
             }

@@ -46,17 +46,29 @@ pub fn judge(lines: &str, machine_id: &str) -> Vec<String> {
         lines.lines().partition(|line| line.split(' ').next() == Some(machine_id));
     let all = others.into_iter().filter_map(Survivor::parse);
     let serving = Vec::from_iter(all.filter(|it| it.state == SERVING));
-    let newest = serving.iter().max_by_key(|it| it.last);
-    let witness = newest.filter(|newest| serving.iter().all(|it| it.cluster == newest.cluster));
 
     let mut findings = Vec::new();
     for line in own {
         let Some(name) = line.split(' ').nth(2) else { continue };
-        if let Some((verdict, reason)) = objection(name, Survivor::parse(line), witness) {
+        let data = Survivor::parse(line);
+        let witness = witness(&serving, data.as_ref().map(|it| it.cluster));
+        if let Some((verdict, reason)) = objection(name, data, witness) {
             findings.push(format!("{verdict} {name} {reason}"));
         }
     }
     findings
+}
+
+/// Returns the newest manager of the one cluster with which data is compared. An old cluster may
+/// serve on several machines, so the data's own cluster counts only if there is no other.
+fn witness<'a>(serving: &'a [Survivor<'a>], own: Option<&str>) -> Option<&'a Survivor<'a>> {
+    let mut candidates = Vec::from_iter(serving.iter().filter(|it| Some(it.cluster) != own));
+    if candidates.is_empty() {
+        candidates.extend(serving);
+    }
+
+    let newest = *candidates.iter().max_by_key(|it| it.last)?;
+    candidates.iter().all(|it| it.cluster == newest.cluster).then_some(newest)
 }
 
 fn objection(
@@ -126,12 +138,13 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_proves_nothing_if_it_began_empty_does_not_serve_or_has_a_rival() {
-        let two = format!("{RECOVERED}\n3 c m-4 members=m-4 serving T5-I900 old");
+    fn a_cluster_proves_nothing_if_it_began_empty_does_not_serve_or_has_another_rival() {
+        let beside = |cluster| format!("{RECOVERED}\n3 c m-4 members=m-4 serving T5-I9 {cluster}");
         for (others, expected) in [
             ("2 b m-2 members=m-2 serving T9-I50 empty", "foreign"),
             ("2 b m-2 running T1800000000002-I50 new", "unknown"),
-            (&two, "unknown"),
+            (&beside("third"), "unknown"),
+            (&beside("old"), "abandoned"),
             ("", "unknown"),
         ] {
             assert_eq!(verdict("m-1 stopped T5-I900 old", others), expected, "{others}");
