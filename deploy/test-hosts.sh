@@ -180,7 +180,7 @@ new_swarm() {
   remove container "name=^$stack-" --all
   remove volume dangling=true
   docker network prune --force
-  rm -rf "$work"/{copy,acknowledged}
+  rm -rf "$work"/{copy,acknowledged,*.backup}
 
   start_host a
   clone_to a
