@@ -1,10 +1,11 @@
 //! The files in `releases/COMMIT/stored`, and the comparison with them.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::net::TcpListener;
+use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::Once;
-use std::thread;
+use std::{mem, thread};
 
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
@@ -49,11 +50,21 @@ impl Records {
         assert!(all.is_empty(), "{name} of {}:\n{}", self.release(), all.join("\n"));
     }
 
-    /// Takes the ports that the data names, so that calls to them reach no other test.
-    fn occupy_ports(&self) {
-        let ports = fs::read(self.0.join("ports.json")).unwrap();
-        for port in serde_json::from_slice::<Vec<u16>>(&ports).unwrap() {
-            if let Ok(listener) = TcpListener::bind(("127.0.0.1", port)) {
+    fn ports(&self) -> Vec<u16> {
+        serde_json::from_slice(&fs::read(self.0.join("ports.json")).unwrap()).unwrap()
+    }
+}
+
+/// Takes the ports that the data names, so that calls to them reach no other test.
+fn occupy_ports(all: &[Records]) {
+    let ports = Vec::from_iter(BTreeSet::from_iter(all.iter().flat_map(Records::ports)));
+    for block in ports.chunk_by(|one, other| one / 100 == other / 100) {
+        // `free_port` claims a block in this way, and a test may be about to use one of its ports.
+        let Ok(claim) = UdpSocket::bind(("127.0.0.1", block[0] / 100 * 100)) else { continue };
+        mem::forget(claim);
+
+        for port in block {
+            if let Ok(listener) = TcpListener::bind(("127.0.0.1", *port)) {
                 thread::spawn(move || listener.incoming().for_each(drop));
             }
         }
@@ -70,7 +81,7 @@ pub(super) fn for_each_release(mut test: impl FnMut(&Records)) {
     let folders = fs::read_dir(&releases).unwrap().flatten().filter(|it| it.path().is_dir());
     assert_eq!(all.len(), folders.count(), "order.txt must list every recorded release");
     assert!(all.len() >= 6, "the records of a release are missing");
-    OCCUPIED.call_once(|| all.iter().for_each(Records::occupy_ports));
+    OCCUPIED.call_once(|| occupy_ports(&all));
 
     if std::env::var_os("ALL_RELEASES").is_none() {
         all.drain(1..all.len() - 1);
