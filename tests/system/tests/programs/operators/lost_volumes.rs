@@ -100,7 +100,8 @@ fn the_backups_of_a_reinstallation_stand_out_although_it_has_the_same_cluster_id
         assert_eq!(Vec::from_iter(all.iter().map(|it| it["installation"].clone())), [1, 2, 2]);
         assert_eq!(Vec::from_iter(all.iter().map(|it| it["empty"].clone())), [false, true, false]);
         assert_eq!(all[0]["cluster_id"], all[2]["cluster_id"]);
-        site.ends("backups backups/good.backup", 0, site.either("up to 1 account ", "command"));
+        let content = site.either("up to 1 account ", "a snapshot of 12 bytes  backups/");
+        site.ends("backups backups/good.backup", 0, content);
         assert_eq!(all[2]["content"], site.either("up to 1 account", "1 command"));
 
         fs::copy(site.path("backups/foreign.backup"), site.path("copy")).unwrap();
