@@ -152,12 +152,20 @@ step_three_and_two() {
   is_whole_pair
 }
 
-step_without_b() {
+# Docker may restart the managers of host a at any time after the takeover, so this can be repeated.
+remove_zone_b() {
   local name
+  for name in $(away_at a); do
+    [[ $name == manager-a-* ]] || manual a 'manager member remove NAME' "NAME=$name" || return
+  done
+  on a 'has_voters 3'
+}
+
+step_without_b() {
   take_over a b
   wait_until "three to go on" says "5, 3 answer" serves a
   refuses "zone b has no host" on a 'deploy/up.sh --no-people'
-  for name in $(away_at a); do manual a 'manager member remove NAME' "NAME=$name"; done
+  wait_until "zone b to be removed" remove_zone_b
   manual a 'deploy/up.sh --no-people'
   on a 'has_voters 3'
   serves_guest a guest4
