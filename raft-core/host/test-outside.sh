@@ -16,15 +16,18 @@ trap clean_up EXIT
 
 fail() { echo "$*" >&2; exit 1; }
 
+remove_stack() {
+  has_stack=''
+  docker stack rm seats
+  while [[ $(docker ps --all --quiet --filter name=seats_node) ]]; do sleep 1; done
+  docker volume rm --force seats_data{1,2,3} seats_backups
+  docker image rm --force 127.0.0.1:0/seats:{1,2}
+  docker node update --label-rm=seats_node{1,2,3} "$(docker info --format '{{.Swarm.NodeID}}')" || true
+}
+
 clean_up() {
   (($? == 0)) || find "$scratch" -name '*.log' -exec tail -v -n 15 {} +
-  if [[ $has_stack ]]; then
-    docker stack rm seats
-    while [[ $(docker ps --all --quiet --filter name=seats_node) ]]; do sleep 1; done
-    docker volume rm --force seats_data{1,2,3} seats_backups
-    docker image rm --force 127.0.0.1:0/seats:{1,2}
-    docker node update --label-rm=seats_node{1,2,3} "$(docker info --format '{{.Swarm.NodeID}}')" || true
-  fi >/dev/null
+  [[ -z $has_stack ]] || remove_stack >/dev/null
   [[ -z $has_swarm ]] || docker swarm leave --force >/dev/null
   rm -rf "$scratch"
 }
@@ -72,6 +75,8 @@ test_git() {
     clusters+=("$(docker exec "$container" /seats status --json | grep -o '"cluster_id":"[0-9a-f]*"')")
   done
   [[ ${clusters[*]} == "${clusters[0]} ${clusters[0]} ${clusters[0]}" ]] || fail "the stack is not one cluster of three"
+  # It publishes the ports that the other parts need.
+  remove_stack >/dev/null
 }
 
 test_packages() {
