@@ -38,7 +38,17 @@ call_seats() {
 }
 
 buy_seat() { call_seats "${2:-a}" commands "{\"Buy\": {\"name\": \"$1\"}}" | grep '"Seat"'; }
-seat_holders() { call_seats "$1" queries '{"Holders": {"from": 0}}' | jq --raw-output '.value[]'; }
+
+# A query returns at most 1,000 holders.
+seat_holders() {
+  local from=0 names
+  while true; do
+    names=$(set -o pipefail && call_seats "$1" queries "{\"Holders\": {\"from\": $from}}" | jq --raw-output '.value[]') || return
+    [[ -n $names ]] || return 0
+    echo "$names"
+    from=$((from + $(wc -l <<<"$names")))
+  done
+}
 
 seats_are_back() {
   local host
