@@ -26,6 +26,8 @@ use crate::commands::particulars::Particulars;
 
 struct Row {
     time_unix_ms: u64,
+    /// Orders the backups whose time is unknown among themselves.
+    modified_unix_ms: u64,
     json: Value,
     text: String,
 }
@@ -90,7 +92,7 @@ pub(super) async fn list(
         rows.push(row);
     }
     shelf.iter().for_each(|it| add_reach(&mut rows, it));
-    rows.sort_by_key(|it| it.time_unix_ms);
+    rows.sort_by_key(|it| (it.time_unix_ms, it.modified_unix_ms));
     rows.iter().for_each(|row| result(as_json, &row.json, &row.text));
     Ok(if rows.len() == files.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -192,7 +194,7 @@ fn verified(backup: &Backup, number: usize, installations: usize) -> Row {
         summary.last,
         file.display()
     );
-    Row { time_unix_ms: summary.time_unix_ms, json, text }
+    Row { time_unix_ms: summary.time_unix_ms, modified_unix_ms: 0, json, text }
 }
 
 /// Describes a backup by its name, which says less if a person has chosen it.
@@ -221,8 +223,11 @@ fn unopened(file: &Path, bytes: u64) -> Row {
     };
     let kind = if is_encrypted { "encrypted" } else { "not encrypted" };
     let text = format!("stored   {time}  {origin}{bytes} bytes, {kind}, not verified  {shown}");
-    // A copy gives a file a new date, which must not make it the newest.
-    Row { time_unix_ms: named_unix_ms.unwrap_or_default(), json, text }
+    // A copy gives a file a new date, which must not put it after a backup whose time is known.
+    match named_unix_ms {
+        Some(time_unix_ms) => Row { time_unix_ms, modified_unix_ms: 0, json, text },
+        None => Row { time_unix_ms: 0, modified_unix_ms, json, text },
+    }
 }
 
 /// The rows of backups that were verified show their cluster, and the others do not.

@@ -84,6 +84,15 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         fs::copy(site.path(&good), site.path("renamed.backup.age")).unwrap();
         site.ends("backups renamed.backup.age", 0, "time unknown, file changed");
         assert_eq!(site.objects("backups renamed.backup.age")[0]["time_unix_ms"], 0);
+        fs::create_dir(site.path("week")).unwrap();
+        let days = ["week/wed.backup.age", "week/thu.backup.age", "week/fri.backup.age"];
+        for (number, day) in (1..).zip(days) {
+            fs::copy(site.path(&good), site.path(day)).unwrap();
+            let date = std::time::UNIX_EPOCH + std::time::Duration::from_secs(number * 86_400);
+            fs::File::open(site.path(day)).unwrap().set_modified(date).unwrap();
+        }
+        let listed = site.objects("backups week");
+        assert_eq!(Vec::from_iter(listed.iter().map(|it| it["file"].as_str().unwrap())), days);
         site.ends("backups backups --identity key", 0, "intact");
         fs::write(site.path("joined"), format!("Public key: {PUBLIC}\n# created: today {PRIVATE}"))
             .unwrap();
