@@ -12,6 +12,15 @@ from dataclasses import dataclass
 from pathlib import Path
 
 CORE = "raft-core"
+# Releases have offered this package, but no public crate needs it, so it stays out of a registry.
+RELEASE_ONLY = "telegraph-input"
+# The guides that say how to add a dependency, and their modules in rustdoc. The repository has
+# only the checkout's form of them.
+GUIDES = {
+    "raft-core/docs/queries.md": "guide/queries",
+    "raft-core/host/EXISTING.md": "embedded",
+    "raft-core/host/TUTORIAL.md": "tutorial",
+}
 
 # What the documents say only to the owner of a checkout, and what a package says instead.
 # A space also matches a line break. SENTENCE is any text that does not cross the end of one.
@@ -57,11 +66,14 @@ class Export:
         self.crates: dict[str, Crate] = {}
         for folder in sorted(self.folders):
             manifest = (self.source / folder / "Cargo.toml").read_text("utf-8")
-            if "\npublish = true\n" in manifest:
-                name = package = field(manifest, "name")
-                if options.prefix or name == CORE:
-                    package = options.name + re.sub(rf"^({CORE}|telegraph)", "", name)
-                self.crates[name] = Crate(folder, name, package, field(manifest, "description"))
+            if "\npublish = true\n" not in manifest:
+                continue
+            name = package = field(manifest, "name")
+            if options.prefix and name == RELEASE_ONLY:
+                continue
+            if options.prefix or name == CORE:
+                package = options.name + re.sub(rf"^({CORE}|telegraph)", "", name)
+            self.crates[name] = Crate(folder, name, package, field(manifest, "description"))
 
     def write(self) -> None:
         for crate in self.crates.values():
@@ -123,12 +135,12 @@ class Export:
     def readme(self, crate: Crate) -> str:
         """Returns the crate's README, or makes one from its description."""
         names = f"The package is `{crate.package}`, and your code imports it as `{crate.library}`."
+        if not self.repository:
+            names += "\nIt is in no registry: unpack all packages, and give each a line under `[patch.crates-io]`."
         file = self.workspace / crate.folder / "README.md"
         if file.exists():
             _, summary, rest = file.read_text("utf-8").split("\n\n", 2)
-            if crate.package != crate.name:
-                summary += f"\n\n{names}"
-            return f"# {crate.package}\n\n{summary}\n\n{rest}"
+            return f"# {crate.package}\n\n{summary}\n\n{names}\n\n{rest}"
 
         def link(name: str) -> str:
             other = self.crates[name]
@@ -142,8 +154,18 @@ class Export:
         )
 
     def url(self, path: Path) -> str | None:
+        """Returns where a file is published: in its exported form, if that differs for a user."""
+        if not self.repository:
+            return None
+
+        for crate in self.crates.values():
+            if path == crate.folder / "README.md":
+                return f"https://crates.io/crates/{crate.package}/{self.version}"
+            if str(path) in GUIDES and self.owner(path) == crate.folder:
+                return f"https://docs.rs/{crate.package}/{self.version}/{crate.library}/{GUIDES[str(path)]}/"
+
         kind = "tree" if (self.source / path).is_dir() else "blob"
-        return self.repository and f"{self.repository}/{kind}/{self.commit}/{path}"
+        return f"{self.repository}/{kind}/{self.commit}/{path}"
 
     def comments(self, file: Path, code: str) -> str:
         """Rewrites each doc comment as a page, and leaves the code as it is."""
@@ -169,11 +191,12 @@ class Export:
         checkout = r'(path = "\.\./telegraph/[^"]*"|git = "file:///path/to/telegraph")'
         text = re.sub(checkout, f'version = "{self.version}"', text)
         for crate in self.crates.values():
-            pattern = rf"(?<![\w/#-]){crate.name}(?![\w/-])"
+            # Commands with `-p` run in a clone, which keeps its names.
+            pattern = rf"(?<![\w/#-])(?<!-p ){crate.name}(?![\w/-])"
             if crate.name == CORE:
                 # Elsewhere, this is the name of the project, of its folder or of its program.
                 quoted = rf"(?<!program `)(?<!at `)(?<=`){pattern}(?=`(?!:|\sprogram))"
-                pattern = rf"{pattern}(?= = )|(?<=-p ){pattern}|{quoted}"
+                pattern = rf"{pattern}(?= = )|{quoted}"
             text = re.sub(pattern, crate.package, text)
         return text
 

@@ -11,9 +11,12 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 # The libraries that users name. Any other package must be a dependency.
 ENTRANCES = {"raft_core", "raft_core_client", "raft_core_host", "raft_core_redb", "raft_core_sqlite"}
+# Only a release has this one, and not a registry.
+RELEASE_ONLY = "telegraph_input"
+DEPENDENCY_ON_CHECKOUT = r'"(file:///path/to|\.\.)/telegraph'
 LEFTOVERS = r"file:///|\.\./telegraph|path/to/telegraph|cargo add raft-core(?![\w-])|unrelated crate|checkout|git URL"
 # With a prefix, these are the names of nobody's crates, or of other people's.
-FORMER_NAMES = r"(?<![\w/#-])(?:raft-core-(?!sim|benches)[a-z]+|telegraph-proto|raft-core =|-p raft-core(?!-))"
+FORMER_NAMES = r"(?<![\w/#-])(?<!-p )(?:raft-core-(?!sim|benches)[a-z]+|telegraph-proto|raft-core =)"
 
 
 def output(*command: str | Path) -> str:
@@ -32,30 +35,40 @@ def check_manifests(folders: list[Path], prefix: str | None, repository: str | N
     packages = [json.loads(output(*command, folder / "Cargo.toml"))["packages"][0] for folder in folders]
     names = {package["name"] for package in packages}
     used = {dependency["name"] for package in packages for dependency in package["dependencies"]}
+    entrances = ENTRANCES if prefix else ENTRANCES | {RELEASE_ONLY}
     libraries = set()
     for folder, package in zip(folders, packages):
         name = package["name"]
         library = next(target["name"] for target in package["targets"] if target["kind"] == ["lib"])
         libraries.add(library)
-        if library not in ENTRANCES and name not in used:
+        if library not in entrances and name not in used:
             yield f"no package needs {name}"
         if not name.startswith(prefix or "") or package["repository"] != repository:
             yield f"{name} lacks the prefix or the repository"
         if not package["readme"] or not prose(folder / package["readme"]).startswith(f"# {name}\n"):
             yield f"{name} has no README under its name"
+        elif not repository and "[patch.crates-io]" not in prose(folder / package["readme"]):
+            yield f"the README of {name} does not say how to use it without a registry"
         for dependency in package["dependencies"]:
             other = dependency["name"]
             is_ours = other in names or other.startswith(("raft-core", "telegraph"))
             if is_ours and (other not in names or dependency["req"] != f"={package['version']}"):
                 yield f"{name} depends on {other} {dependency['req']}, and not on a package of this export"
-    for library in ENTRANCES - libraries:
+    for library in entrances - libraries:
         yield f"no package has the library {library}"
 
 
 def check_words(text: str, prefix: str | None) -> Iterator[str]:
     text = " ".join(text.split())
-    for found in re.finditer(f"{LEFTOVERS}|{FORMER_NAMES}" if prefix else LEFTOVERS, text):
+    # A clone has no package of the new name.
+    wrong = f"{LEFTOVERS}|{FORMER_NAMES}|-p {prefix}" if prefix else LEFTOVERS
+    for found in re.finditer(wrong, text):
         yield f"'{found[0]}' in '{text[max(found.start() - 40, 0):found.end() + 40]}'"
+
+
+def is_for_checkout(name: str) -> bool:
+    is_guide = name.startswith("raft-core/") and name.endswith(".md")
+    return is_guide and bool(re.search(DEPENDENCY_ON_CHECKOUT, output("git", "show", f"HEAD:{name}")))
 
 
 def check_links(package: Path, file: Path, repository: str | None, committed: set[str]) -> Iterator[str]:
@@ -66,6 +79,12 @@ def check_links(package: Path, file: Path, repository: str | None, committed: se
         if repository and link.startswith(repository):
             if path.removeprefix(repository) not in committed:
                 yield f"{link} leads to nothing in the repository"
+            elif is_for_checkout(path.removeprefix(repository).split("/", 3)[3]):
+                yield f"{link} leads to a page whose dependencies are on a checkout"
+        elif guide := re.fullmatch(r"https://docs\.rs/([\w-]+)/([\d.]+)/\w+/(?:\w+/)*(\w+)/", path):
+            sources = (package.parent / f"{guide[1]}-{guide[2]}" / "src").glob("*.rs")
+            if not any(f"pub mod {guide[3]}" in source.read_text("utf-8") for source in sources):
+                yield f"{link} leads to no module of a package"
         elif ":" not in path and re.search(r"[./]", path):
             target = (file.parent / path).resolve()
             if not (target.exists() and target.is_relative_to(package)):
