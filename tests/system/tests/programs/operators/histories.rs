@@ -126,13 +126,15 @@ fn plain_backups_of_a_rehearsal_get_a_warning() {
     let restore = |file: &str, nth| format!("restore b/{file}.backup {}", site.alone(nth, 1));
     site.ends(&restore("first", 1), 0, "Restored");
     let _rehearsal = site.serve(1, &site.alone(1, 1));
+    // An earlier `backup` would open the directory itself, and keep the node from starting.
+    site.comes_to("health --data-dir n1", 0, "");
     let term = |file: &str| {
         let listed = site.objects(&format!("backups b/{file}.backup"));
         listed[0]["last"]["term"].as_u64().unwrap()
     };
     eventually("a backup from after the first election", || {
         _ = fs::remove_file(site.path("b/rehearsal.backup"));
-        site.comes_to("backup b/rehearsal.backup --data-dir n1", 0, "");
+        site.ends("backup b/rehearsal.backup --data-dir n1", 0, "");
         (term("rehearsal") > term("first")).then_some(())
     });
     assert!(!site.ends("backups b", 0, "").contains(DOUBT));
