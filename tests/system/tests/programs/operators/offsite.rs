@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::net::TcpListener;
 use std::process::{Command, Output};
+use std::time::{Duration, UNIX_EPOCH};
 
 use telegraph_test_support::{Terminal, free_port, shown};
 
@@ -88,8 +89,8 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         let days = ["week/wed.backup.age", "week/thu.backup.age", "week/fri.backup.age"];
         for (number, day) in (1..).zip(days) {
             fs::copy(site.path(&good), site.path(day)).unwrap();
-            let date = std::time::UNIX_EPOCH + std::time::Duration::from_secs(number * 86_400);
-            fs::File::open(site.path(day)).unwrap().set_modified(date).unwrap();
+            let date = UNIX_EPOCH + Duration::from_secs(number * 86_400);
+            File::open(site.path(day)).unwrap().set_modified(date).unwrap();
         }
         let listed = site.objects("backups week");
         assert_eq!(Vec::from_iter(listed.iter().map(|it| it["file"].as_str().unwrap())), days);
