@@ -60,7 +60,9 @@ fn an_overloaded_leader_refuses_a_release_for_certain_and_keys_pass_in_both_dire
         for call in backlog {
             runtime.block_on(call).unwrap();
         }
-        answer.starts_with("refused overloaded").then_some(())
+        // Each release has these words in its message for `Overloaded`.
+        let is_overloaded = answer.contains("too many commands under way");
+        (answer.starts_with("refused") && is_overloaded).then_some(())
     });
     assert_eq!(members.ask("1 add 3"), "ok");
     let read = members.ask("2 read");
