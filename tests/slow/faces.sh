@@ -27,7 +27,8 @@ if [[ ! -f $AXE ]] && ! python3 -m pip install -q --no-deps --only-binary :all: 
 fi
 
 cargo build --locked --bins
-tests=(cargo test --locked --test browser --test programs -- --skip=kills::)
+# `panicking_log::main` is no test, but a program that other tests start.
+tests=(cargo test --locked --test browser --test programs -- --skip=kills:: --skip=panicking_log::main)
 [[ ${1:-} != *speed ]] || export RUST_TEST_THREADS=1
 if (($#)); then exec "${tests[@]}" --include-ignored --nocapture "$@"; fi
 timeout --verbose 2100 "${tests[@]}" --ignored --skip speed::
