@@ -64,6 +64,8 @@ def check_words(text: str, prefix: str | None) -> Iterator[str]:
     wrong = f"{LEFTOVERS}|{FORMER_NAMES}|-p {prefix}" if prefix else LEFTOVERS
     for found in re.finditer(wrong, text):
         yield f"'{found[0]}' in '{text[max(found.start() - 40, 0):found.end() + 40]}'"
+    if re.search(r"cargo \w+ -p ", text) and "a clone of the repository" not in text:
+        yield "a command with -p, but no word that it needs a clone of the repository"
 
 
 def is_for_checkout(name: str) -> bool:

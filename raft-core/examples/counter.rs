@@ -1,5 +1,5 @@
 //! A replicated counter. Unlike a real service, it runs all three nodes in one process, without
-//! TLS, and stores their data in a temporary directory.
+//! TLS, and stores their data in a temporary directory. Run it in a clone of the repository:
 //!
 //! ```text
 //! cargo run -p raft-core --example counter

@@ -1,6 +1,7 @@
 //! A small replicated key-value service over HTTP, with its state on disk.
 //!
-//! It has three members, each a separate process. Every member serves reads and writes:
+//! It has three members, each a separate process. Every member serves reads and writes.
+//! Run it in a clone of the repository:
 //!
 //! ```text
 //! cargo build -p raft-core --example kv_service

@@ -1,5 +1,6 @@
 //! A program outside of the cluster that changes the replicated state. For the sake of the example,
 //! the three members run in the same process and the certificates are generated.
+//! Run it in a clone of the repository:
 //!
 //! ```text
 //! cargo run -p raft-core-client --example stock

@@ -1,5 +1,7 @@
 //! Peak memory of members whose state is many times their cache.
 //!
+//! Run it in a clone of the repository:
+//!
 //! ```text
 //! cargo bench -p raft-core-redb --bench large_state [-- CACHE_MIB]
 //! ```

@@ -1,5 +1,7 @@
 //! One member's tables without consensus, with several sizes of the write buffer.
 //!
+//! Run it in a clone of the repository:
+//!
 //! ```text
 //! cargo bench -p raft-core-redb --bench tables [-- ROWS [BUFFER_MIB/CACHE_MIB]...]
 //! ```
