@@ -93,6 +93,9 @@ pub(super) async fn list(
     }
     shelf.iter().for_each(|it| add_reach(&mut rows, it));
     rows.sort_by_key(|it| (it.time_unix_ms, it.modified_unix_ms));
+    if !as_json {
+        warn_of_undated(&rows);
+    }
     rows.iter().for_each(|row| result(as_json, &row.json, &row.text));
     Ok(if rows.len() == files.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -261,6 +264,18 @@ fn warn(oldest_first: &[Backup], installations: usize) {
     {
         warning(&format!(
             "the last backup has no usable data. The newest backup with data is {better}."
+        ));
+    }
+}
+
+/// A backup of unknown time is listed first, even if it has just been made.
+fn warn_of_undated(oldest_first: &[Row]) {
+    let Some(last) = oldest_first.last().filter(|it| it.time_unix_ms > 0) else { return };
+    let undated = oldest_first.iter().rfind(|it| it.modified_unix_ms > last.time_unix_ms);
+    if let Some(file) = undated.and_then(|it| it.json["file"].as_str()) {
+        warning(&format!(
+            "{file} may be newer than the last backup of this list. It is listed earlier, because \
+             its time cannot be read without the key."
         ));
     }
 }

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::net::TcpListener;
 use std::process::{Command, Output};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use telegraph_test_support::{Terminal, free_port, shown};
 
@@ -94,6 +94,17 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         }
         let listed = site.objects("backups week");
         assert_eq!(Vec::from_iter(listed.iter().map(|it| it["file"].as_str().unwrap())), days);
+
+        let scheduled = site.path(&good.replacen("backups", "week", 1));
+        fs::create_dir(scheduled.parent().unwrap()).unwrap();
+        fs::copy(site.path(&good), &scheduled).unwrap();
+        assert!(!site.ends("backups week", 0, "time unknown").contains("may be newer"));
+        let later = SystemTime::now() + Duration::from_secs(86_400);
+        File::open(site.path(days[0])).unwrap().set_modified(later).unwrap();
+        site.ends("backups week", 0, "week/wed.backup.age may be newer");
+        assert_eq!(site.path(site.objects("backups week")[3]["file"].as_str().unwrap()), scheduled);
+        assert!(!site.ends("backups week --identity key", 0, "intact").contains("may be newer"));
+
         site.ends("backups backups --identity key", 0, "intact");
         fs::write(site.path("joined"), format!("Public key: {PUBLIC}\n# created: today {PRIVATE}"))
             .unwrap();
