@@ -108,10 +108,19 @@ list_at() {
   fi
 }
 
+# Passes a sorted list on. A host warns only if its own backups are in doubt, so this compares those of all.
+warn_of_undated() {
+  LC_ALL=C awk '{ rows[NR] = $0; last = $2 } $5 == "changed" && $1 == "stored" { changed = $6; file = $NF }
+    END {
+      if (last ~ /^[0-9]/ && changed > last) print "warning: " file " may be newer than the last backup of all hosts" >"/dev/stderr"
+      for (row = 1; row <= NR; row++) print rows[row]
+    }'
+}
+
 list() {
   [[ -z $absent ]] || echo "warning: these hosts cannot be asked: $absent" >&2
   in_parallel "$hosts"$'\n'"${TELEGRAPH_BACKUP_URL:-}" list_at |
-    sed -E 's/^(intact|stored) +(.*)/~\2\t&/' | LC_ALL=C sort | cut -f 2- |
+    sed -E 's/^(intact|stored) +(.*)/~\2\t&/' | LC_ALL=C sort | cut -f 2- | warn_of_undated |
     { grep --text . || refuse "No backup was found. To make one, run: deploy/data.sh backup FILE"; }
 }
 

@@ -51,11 +51,13 @@ test_a_backup_with_only_the_time_of_its_file_is_never_the_newest() {
   mock_job() {
     case $1 in
       a) echo 'stored   (time unknown, file changed 2027-01-02T00:00:00Z)  /backups/copied.backup.age' ;;
-      b) echo 'intact   2027-01-01T00:00:00Z  /backups/old.backup' ;;
+      b) echo "intact   ${day_of_b:?}T00:00:00Z  /backups/old.backup" ;;
     esac
   }
   export -f mock_job
-  ends 0 'copied.backup.age.*old.backup$' "$work/data.sh" list
+  day_of_b=2027-01-03 ends 0 '^stored .*copied.backup.age.*old.backup$' "$work/data.sh" list
+  day_of_b=2027-01-01 ends 0 '^warning: a:/backups/copied.backup.age may be newer.*copied.backup.age.*old.backup$' \
+    "$work/data.sh" list
 }
 
 test_the_variables_of_a_bucket_may_be_saved_on_windows() {
