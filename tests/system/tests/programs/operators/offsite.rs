@@ -66,6 +66,29 @@ fn a_stream_is_restored_whole_or_not_at_all() {
     });
 }
 
+/// `good` is an encrypted backup of the schedule, which the file `key` opens.
+fn check_order_of_renamed_copies(site: &Site, good: &str) {
+    fs::create_dir(site.path("week")).unwrap();
+    let days = ["week/wed.backup.age", "week/thu.backup.age", "week/fri.backup.age"];
+    for (number, day) in (1..).zip(days) {
+        fs::copy(site.path(good), site.path(day)).unwrap();
+        let date = UNIX_EPOCH + Duration::from_secs(number * 86_400);
+        File::open(site.path(day)).unwrap().set_modified(date).unwrap();
+    }
+    let listed = site.objects("backups week");
+    assert_eq!(Vec::from_iter(listed.iter().map(|it| it["file"].as_str().unwrap())), days);
+
+    let scheduled = site.path(&good.replacen("backups", "week", 1));
+    fs::create_dir(scheduled.parent().unwrap()).unwrap();
+    fs::copy(site.path(good), &scheduled).unwrap();
+    assert!(!site.ends("backups week", 0, "time unknown").contains("may be newer"));
+    let later = SystemTime::now() + Duration::from_secs(86_400);
+    File::open(site.path(days[0])).unwrap().set_modified(later).unwrap();
+    site.ends("backups week", 0, "week/wed.backup.age may be newer");
+    assert_eq!(site.path(site.objects("backups week")[3]["file"].as_str().unwrap()), scheduled);
+    assert!(!site.ends("backups week --identity key", 0, "intact").contains("may be newer"));
+}
+
 #[test]
 fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
     with_both(|site| {
@@ -85,26 +108,7 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         fs::copy(site.path(&good), site.path("renamed.backup.age")).unwrap();
         site.ends("backups renamed.backup.age", 0, "time unknown, file changed");
         assert_eq!(site.objects("backups renamed.backup.age")[0]["time_unix_ms"], 0);
-        fs::create_dir(site.path("week")).unwrap();
-        let days = ["week/wed.backup.age", "week/thu.backup.age", "week/fri.backup.age"];
-        for (number, day) in (1..).zip(days) {
-            fs::copy(site.path(&good), site.path(day)).unwrap();
-            let date = UNIX_EPOCH + Duration::from_secs(number * 86_400);
-            File::open(site.path(day)).unwrap().set_modified(date).unwrap();
-        }
-        let listed = site.objects("backups week");
-        assert_eq!(Vec::from_iter(listed.iter().map(|it| it["file"].as_str().unwrap())), days);
-
-        let scheduled = site.path(&good.replacen("backups", "week", 1));
-        fs::create_dir(scheduled.parent().unwrap()).unwrap();
-        fs::copy(site.path(&good), &scheduled).unwrap();
-        assert!(!site.ends("backups week", 0, "time unknown").contains("may be newer"));
-        let later = SystemTime::now() + Duration::from_secs(86_400);
-        File::open(site.path(days[0])).unwrap().set_modified(later).unwrap();
-        site.ends("backups week", 0, "week/wed.backup.age may be newer");
-        assert_eq!(site.path(site.objects("backups week")[3]["file"].as_str().unwrap()), scheduled);
-        assert!(!site.ends("backups week --identity key", 0, "intact").contains("may be newer"));
-
+        check_order_of_renamed_copies(site, &good);
         site.ends("backups backups --identity key", 0, "intact");
         fs::write(site.path("joined"), format!("Public key: {PUBLIC}\n# created: today {PRIVATE}"))
             .unwrap();
