@@ -9,6 +9,7 @@ mod earlier_release;
 mod embedding;
 mod everyday;
 mod faults;
+mod gateway;
 mod harness;
 mod interface;
 mod keys;

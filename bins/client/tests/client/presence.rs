@@ -3,7 +3,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use telegraph_client::client::Client;
 use telegraph_client::event::ClientEvent;
@@ -11,14 +11,17 @@ use telegraph_client::managers::error::ManagerError;
 use telegraph_client::options::Options;
 use telegraph_client::session::SessionState;
 use telegraph_manager::Manager;
-use telegraph_test_support::{assert_one_passes, this_test_program, wrapped};
+use telegraph_test_support::{assert_one_passes, this_test_program, until, wrapped};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::timeout;
 
+use crate::gateway::{Fault, Gateway};
 use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, name, password};
 
 /// Lease that does not run out during a test.
 const LONG: Duration = Duration::from_secs(3600);
+/// Shortest wait of a client for the managers: half of the SDK's `SIGN_OFF_TIMEOUT`.
+const SHORTEST_LIMIT: Duration = Duration::from_millis(500);
 
 /// Opens a profile of Bob's, as a new process does.
 async fn bob_in(site: &Site, profile: &str) -> Client {
@@ -46,6 +49,23 @@ async fn told<T>(
 fn on_record(manager: &Manager) -> (Vec<SocketAddr>, u64) {
     let bob = manager.reader().account_by_name(&name("bob")).unwrap().unwrap();
     (bob.addresses(), bob.address.unwrap().sequence)
+}
+
+/// Takes Bob online with `start`, and then offline. Alice must then see only herself.
+async fn assert_signs_off(site: &Site, alice: &Client, bob: &Client, start: impl AsyncFn()) {
+    until("a sign-off takes effect", async || {
+        let begun = Instant::now();
+        start().await;
+        bob.go_offline().await.unwrap();
+
+        // The leader commits a sign-off after its reply, and going online again would cancel it.
+        // There is another attempt only if this one was slow enough to reach a time limit, as
+        // one with a lost heartbeat always is.
+        let is_slow = begun.elapsed() >= SHORTEST_LIMIT;
+        let wait = if is_slow { Duration::from_secs(10) } else { TIMEOUT };
+        timeout(wait, site.peers(alice, &["alice"])).await.is_ok()
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,21 +106,38 @@ async fn who_ends_or_only_logs_in_is_not_listed_as_online() {
     let (alice, bob) = (site.online("alice").await, site.online("bob").await);
     let _carol = site.person("carol").await;
     site.peers(&alice, &["alice", "bob"]).await;
-    // On a busy machine the managers may be notified too late, so this may take several attempts.
-    let is_gone = async || {
-        bob.go_offline().await.unwrap();
-        alice.peers().await.unwrap().iter().all(|peer| peer.username != "bob")
-    };
-    let mut retries = 0..20;
-    while !is_gone().await {
-        retries.next().expect("going offline never reached the managers");
+    let start = async || {
         bob.go_online(anywhere(), None).await.unwrap();
-    }
-    bob.go_online(anywhere(), None).await.unwrap();
+    };
+    assert_signs_off(&site, &alice, &bob, start).await;
+    start().await;
     site.peers(&alice, &["alice", "bob"]).await;
     // Without managers, going offline does not wait for them.
     manager.halt().await;
     timeout(TIMEOUT / 2, bob.go_offline()).await.unwrap().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_heartbeat_does_not_undo_a_sign_off_and_a_lost_one_does_not_prevent_it() {
+    let mut site = Site::at(Ipv4Addr::LOCALHOST, LONG);
+    site.config().presence_interval = Duration::from_secs(1);
+    let gateway = Gateway::before(&mut site).await;
+    let _manager = site.manager().await;
+    // Alice stays listed. She stops first, so that the faults meet Bob's heartbeats and not hers.
+    let alice = site.online("alice").await;
+    alice.halt().await;
+    let bob = site.person("bob").await;
+
+    // The first case ends with one of the leader's rounds. The next round then takes both the
+    // sign-off and the slow heartbeat, so Bob cannot be offline for a moment between them.
+    for fault in [Fault::RequestLost, Fault::RequestDelayed(Duration::from_millis(100))] {
+        assert_signs_off(&site, &alice, &bob, async || {
+            gateway.inject("POST /heartbeat", fault);
+            bob.go_online(anywhere(), None).await.unwrap();
+            gateway.injected().await;
+        })
+        .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

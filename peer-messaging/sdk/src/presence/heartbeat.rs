@@ -4,6 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, Shared};
 use peer_messaging::Messenger;
 use telegraph_proto::account::Username;
 use telegraph_proto::identity::SignedStatement;
@@ -33,7 +35,8 @@ const FIRST_INTERVAL: Duration = Duration::from_secs(2);
 /// each of its further requests. Known contacts can be reached without managers, so a cluster
 /// without a leader must not delay a message.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// Time for which going offline waits for the managers. Without them, the lease runs out.
+/// Time for which going offline waits for the managers. Without them, the lease runs out. A
+/// heartbeat that is still unanswered gets half this time first.
 const SIGN_OFF_TIMEOUT: Duration = Duration::from_secs(1);
 /// Shortest interval that managers may request.
 const MIN_INTERVAL: Duration = Duration::from_millis(50);
@@ -86,6 +89,8 @@ pub(super) struct HeartbeatTask {
     /// Reason why others do not learn this client's address, as last reported to the user.
     reported_problem: Option<String>,
     pub(super) restores: RestoreWatch,
+    /// Request of the last heartbeat. It is kept here so that a stop does not cancel it.
+    last_heartbeat: Option<Shared<BoxFuture<'static, Result<Heartbeat, ManagerError>>>>,
     replaced: CancellationToken,
 }
 
@@ -120,6 +125,7 @@ impl HeartbeatTask {
             second_program_answers: false,
             reported_caller: None,
             reported_problem: None,
+            last_heartbeat: None,
             replaced,
         }
     }
@@ -216,12 +222,19 @@ impl HeartbeatTask {
     }
 
     /// Removes the user from the list of online users, unless another program is online for them.
-    async fn sign_off(&self) {
+    async fn sign_off(&mut self) {
         if !self.managers_reachable || self.second_program_answers {
             return;
         }
         let managers = &self.context.managers;
-        match timeout(managers.distance().extend(SIGN_OFF_TIMEOUT), managers.leave()).await {
+        let limit = managers.distance().extend(SIGN_OFF_TIMEOUT);
+
+        // A heartbeat that the managers process after the sign-off would renew the lease.
+        if let Some(heartbeat) = self.last_heartbeat.take() {
+            drop(timeout(limit / 2, heartbeat).await);
+        }
+
+        match timeout(limit, managers.leave()).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => {
                 tracing::debug!(target: LOG, %error, "failed to sign off; the lease will expire");
@@ -275,7 +288,8 @@ impl HeartbeatTask {
         };
         let asked = Instant::now();
         let managers = self.context.managers.clone();
-        let answer = managers.heartbeat(&request).await?;
+        let heartbeat = async move { managers.heartbeat(&request).await }.boxed().shared();
+        let answer = self.last_heartbeat.insert(heartbeat).clone().await?;
         if asked.elapsed() > self.request_timeout() || self.announced.borrow().is_none() {
             // The network may have changed.
             self.beats_until_discovery = 0;

@@ -1,24 +1,16 @@
 //! A change of key in its owner's profiles, its interruptions, and deletions.
 
-use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex};
+use std::net::Ipv4Addr;
 
 use peer_messaging::RecoveryCode;
-use rustls::ServerConfig;
-use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::Value;
 use telegraph_circuit::{Pass, RelayKey};
 use telegraph_proto::rest;
 use telegraph_sdk::{Client, ClientError};
 use telegraph_service::relays::Relays;
-use telegraph_service::testing::{reserve, tls};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Notify;
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use telegraph_service::testing::reserve;
 
+use crate::gateway::{Fault, Gateway};
 use crate::harness::{PASSWORD, Site, anywhere, name, password};
 use crate::keys::{
     SECOND, THIRD, change, deliver, enrol, enter, follows, id, new_key, reopen, send, signed,
@@ -36,66 +28,6 @@ enum Step {
     StoreTakenOver,
 }
 
-/// Gateway to the site's manager that can lose a change of key, or its reply.
-struct Gateway {
-    acceptor: TlsAcceptor,
-    connector: TlsConnector,
-    manager: SocketAddr,
-    loss: Mutex<Option<Step>>,
-    lost: Notify,
-}
-
-impl Gateway {
-    async fn before(site: &mut Site) -> Arc<Self> {
-        let (listener, own) =
-            (TcpListener::bind(anywhere()).await.unwrap(), site.authority.issue(&[]).unwrap());
-        let chain = vec![CertificateDer::from_pem_slice(&own.cert_pem).unwrap()];
-        let config = ServerConfig::builder_with_provider(aws_lc_rs::default_provider().into());
-        let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
-        let config =
-            config.with_single_cert(chain, PrivateKeyDer::from_pem_slice(&own.key_pem).unwrap());
-        let gateway = Arc::new(Self {
-            acceptor: Arc::new(config.unwrap()).into(),
-            connector: Arc::new(tls(&own.ca_pem, None)).into(),
-            manager: site.put_behind(listener.local_addr().unwrap()),
-            loss: Mutex::default(),
-            lost: Notify::new(),
-        });
-        let serving = gateway.clone();
-        tokio::spawn(async move {
-            while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(serving.clone().carry(stream));
-            }
-        });
-        gateway
-    }
-
-    async fn carry(self: Arc<Self>, near: TcpStream) -> Option<()> {
-        let far = TcpStream::connect(self.manager).await.ok()?;
-        near.set_nodelay(true).and(far.set_nodelay(true)).ok()?;
-        let mut near = self.acceptor.accept(near).await.ok()?;
-        let mut far =
-            self.connector.connect("telegraph-manager".try_into().ok()?, far).await.ok()?;
-        let mut loss = None;
-        loop {
-            let (mut request, mut reply) = (Vec::with_capacity(4096), Vec::with_capacity(4096));
-            let read = tokio::select! {
-                read = near.read_buf(&mut request) => read,
-                read = far.read_buf(&mut reply) => read,
-            };
-            read.ok().filter(|it| *it > 0)?;
-            if request.starts_with(b"POST /recovery/new-key") {
-                loss = self.loss.lock().unwrap().take();
-            }
-            if loss == Some(if reply.is_empty() { Step::RequestLost } else { Step::ReplyLost }) {
-                self.lost.notify_one();
-                return std::future::pending().await;
-            }
-            far.write_all(&request).await.and(near.write_all(&reply).await).ok()?;
-        }
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_that_is_interrupted_at_any_step_is_finished_with_the_same_code() {
     use Step::*;
@@ -108,10 +40,14 @@ async fn a_change_that_is_interrupted_at_any_step_is_finished_with_the_same_code
     for step in [RequestLost, ReplyLost, Changed, HandoversSaved, LoggedIn, StoreTakenOver] {
         alice = reopen(alice).await;
         let (secret, vault) = (format!("password of {step:?}"), alice.profile().vault().unwrap());
-        *gateway.loss.lock().unwrap() = Some(step);
+        match step {
+            RequestLost => gateway.inject("POST /recovery/new-key", Fault::RequestLost),
+            ReplyLost => gateway.inject("POST /recovery/new-key", Fault::ReplyLost),
+            _ => {}
+        }
         let shown = tokio::select! {
             next = new_key(&alice, &code, &secret) => Some(next.unwrap().to_string()),
-            () = gateway.lost.notified() => None,
+            () = gateway.injected() => None,
         };
         assert_eq!(shown.is_some(), step >= Changed);
         if step > Changed {

@@ -74,7 +74,7 @@ impl ManagerClient {
         self.call::<serde_json::Value>(call).await.map(drop)
     }
 
-    /// `DELETE /heartbeat`: marks the session's user as offline at once.
+    /// `DELETE /heartbeat`: ends the lease. The user is listed as offline shortly after the reply.
     pub async fn leave(&self) -> Result<(), ManagerError> {
         let mut call = self.authorized(Self::read_call(&["heartbeat"]));
         call.method = Method::DELETE;
