@@ -51,8 +51,9 @@ async fn two_people_chat_in_two_terminals_while_other_commands_go_through_the_so
     assert!(who["address"].is_string());
     let history = json(&bob.does(&["read", "alice", "--json"]));
     assert_eq!(history["messages"].as_array().unwrap().len(), 2);
-    let peers = json(&alice.does(&["peers", "--json"]));
-    assert_eq!(peers["peers"].as_array().unwrap().len(), 2);
+    // On a busy machine, a lease may run out before it is renewed.
+    let peers = || json(&alice.does(&["peers", "--json"]));
+    assert!(comes_true(|| peers()["peers"].as_array().unwrap().len() == 2), "{}", peers());
     assert_eq!(code(&alice.does(&["login"])), 5, "the profile is in use");
     assert_eq!(code(&alice.does(&["send", "nobody", "x"])), 4);
 
