@@ -85,7 +85,14 @@ pub(crate) async fn halt_minority(cluster: &mut Cluster) -> Result<Vec<usize>> {
 pub(crate) async fn digests(cluster: &Cluster) -> Result<(u64, Vec<String>)> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
-        let indexes = || cluster.running().map(|it| it.node().applied().index).collect::<Vec<_>>();
+        // A node reports an entry as applied only after its store has changed. The store's own
+        // position changes together with the state, so only that shows which state was hashed.
+        let indexes = || {
+            let managers = cluster.running();
+            Vec::from_iter(
+                managers.map(|it| (it.node().applied().index, it.reader().position().index)),
+            )
+        };
         let before = indexes();
         let mut digests = Vec::new();
         for manager in cluster.running() {
@@ -94,7 +101,7 @@ pub(crate) async fn digests(cluster: &Cluster) -> Result<(u64, Vec<String>)> {
         }
         let settled = before == indexes() && before.windows(2).all(|pair| pair[0] == pair[1]);
         if settled && before.len() == cluster.addresses().len() {
-            return Ok((before[0], digests));
+            return Ok((before[0].0, digests));
         }
         if Instant::now() > deadline {
             bail!(
