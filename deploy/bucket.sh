@@ -34,8 +34,7 @@ check_backups() {
     config print --bootstrap-expect 1 --name check --ca ca.pem --cert manager.pem --key manager.key \
     ${TELEGRAPH_BACKUP_LOG_EVERY:+--backup-dir=/backups "--backup-log-every=$TELEGRAPH_BACKUP_LOG_EVERY"} \
     "--backup-url=${TELEGRAPH_BACKUP_URL:-}" "--backup-recipients=${TELEGRAPH_BACKUP_RECIPIENTS:-}" ||
-    refuse "nothing was changed. Correct --backup-url, --backup-recipients and --backup-log-every." \
-      "Before 0.1.3, the last must be off, and before 0.1.2, all three" || return
+    refuse "nothing was changed. Correct --backup-url, --backup-recipients and --backup-log-every" || return
   [[ -z ${TELEGRAPH_BACKUP_URL:-} ]] || s3_secrets | xargs --no-run-if-empty docker secret inspect >/dev/null ||
     refuse "the Swarm no longer has the bucket's keys: give --s3 FILE again"
 }

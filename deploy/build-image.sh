@@ -68,19 +68,13 @@ list_components() {
 }
 list_components manager telegraph-manager
 list_components client telegraph-client
-
-images=(manager:telegraph-manager client:telegraph)
-# The programs of earlier releases have no relay.
-if [[ -e $context/relay/telegraph-relay ]]; then
-  list_components relay telegraph-relay-program
-  images+=(relay:telegraph-relay)
-fi
+list_components relay telegraph-relay-program
 
 # Telegraph's own, and those of glibc, libgcc and the crates in /licences/THIRD-PARTY.gz.
 licences='(MIT OR Apache-2.0) AND LGPL-2.1-or-later AND GPL-3.0-or-later WITH GCC-exception-3.1'
 licences+=' AND LicenseRef-THIRD-PARTY'
 revision=$(git rev-parse HEAD 2>/dev/null || echo unknown)
-for image in "${images[@]}"; do
+for image in manager:telegraph-manager client:telegraph relay:telegraph-relay; do
   tags=()
   for name in ${tag:-$version latest}; do
     [[ $image == client:* ]] || keep_image "${image#*:}:$name"

@@ -389,10 +389,7 @@ restore() {
 check_bucket() {
   local better
   [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || return 0
-  if ! can_judge "$tool"; then
-    echo "warning: the bucket may have later writes. To compare it, name an image of 0.1.4 or later in TELEGRAPH_TAG" >&2
-    return 0
-  elif ! better=$(managers_job "$holder" --mount "$(data_mount "$survivor")" "$tool" volume newer /data "$TELEGRAPH_BACKUP_URL"); then
+  if ! better=$(managers_job "$holder" --mount "$(data_mount "$survivor")" "$tool" volume newer /data "$TELEGRAPH_BACKUP_URL"); then
     echo "warning: the bucket was not compared with this data, and may have later writes" >&2
     return 0
   fi
@@ -426,7 +423,6 @@ recover() {
 set_aside() {
   local host found findings names
   host=$(host_named "$1")
-  can_judge "$tool" || refuse "this needs an image of 0.1.4 or later on all hosts. Name it in TELEGRAPH_TAG"
   found=$(all_volumes "$tool" "$(voter_services)")
   findings=$(judge_host "$tool" "$host" <<<"$found")
   [[ -n $findings ]] || { echo "$1 has no data to set aside."; return; }
@@ -473,9 +469,7 @@ recall_settings
 # The service may have been scaled up by hand.
 [[ $({ services; recall replicas; }) != *'public '[1-9]* ]] || : "${TELEGRAPH_PUBLIC_PORT:=8000}"
 tool=$(current_image)
-docker run --rm --network none "$tool" volume --help >/dev/null 2>&1 ||
-  refuse "this needs an image of 0.1.2 or later on all hosts. Copy it with save_images (docs/operating/swarm.md)." \
-    "If the managers run another, name it in TELEGRAPH_TAG"
+check_version "$tool"
 hosts=$(stack_hosts "$(voter_services)")
 absent=$(absent_hosts)
 # A backup or a list can do without a host that lacks the image.

@@ -54,5 +54,4 @@ pack manager telegraph-manager
 pack_roots manager "AWS_CA_BUNDLE for S3"
 pack client telegraph
 pack_roots client "SSL_CERT_FILE for notifications"
-# The programs of earlier releases have no relay.
-[[ ! -e $built/telegraph-relay ]] || pack relay telegraph-relay
+pack relay telegraph-relay

@@ -91,6 +91,33 @@ runs_image() {
   fi
 }
 
+version_of() { docker run --rm --pull never --network none "$1" --version 2>/dev/null; }
+
+# Whether this output of --version is that of a release before 0.1.4.
+is_too_old() { [[ $1 =~ \ 0\.1\.[0-3]($|[^0-9]) ]]; }
+
+# Fails if an image is too old for these scripts. Other checks report one that does not run.
+check_version() {
+  local version
+  version=$(version_of "$1") || return 0
+  ! is_too_old "$version" || refuse_version "the image has $version"
+}
+
+# Fails if a manager runs a release beside which no later one may start. It asks one task for each image.
+check_running_versions() {
+  local names task version
+  mapfile -t names < <(services | cut -d ' ' -f 1)
+  while read -r task; do
+    version=$(version_of "$(cut -d ' ' -f 3 <<<"$task")" || beside_task "$task" --version 2>/dev/null </dev/null) || continue
+    ! is_too_old "$version" || refuse_version "${task%% *} runs $version" || return
+  done < <(running_in "${names[@]}" | sort -u -k 3,3)
+}
+
+refuse_version() {
+  refuse "Nothing was changed, because $1, and these scripts need 0.1.4 or later. Upgrade a stack to 0.1.4 first, with the" \
+    "scripts of that release (docs/operating/upgrading.md). Name a later image with TELEGRAPH_TAG."
+}
+
 # Writes the images of managers and relays for `docker load`: `save_images [TAG]`. Without a tag, all versions.
 save_images() {
   local repository name lasting names=()

@@ -15,8 +15,6 @@ all_volumes() {
 # the other hosts: `judge_host IMAGE HOST`. The verdict is `abandoned`, `foreign` or `unknown`.
 judge_host() { docker run --rm --interactive --network none "$1" volume judge "$2"; }
 
-can_judge() { docker run --rm --network none "$1" volume judge --help &>/dev/null; }
-
 # Prints the hosts of `homes` on which a new label would start voters.
 new_homes() {
   local service home
@@ -30,10 +28,6 @@ check_new_homes() {
   local new found home name findings code=0
   new=$(new_homes)
   [[ -n $new ]] || return 0
-  if ! can_judge "$2"; then
-    ! has_stack || echo "warning: the new hosts were not checked for old data, which needs an image of 0.1.4 or later" >&2
-    return 0
-  fi
 
   # A host that joins can cause an election, and a cluster without a leader proves nothing.
   [[ -z $(running_voters) ]] || TELEGRAPH_PATIENCE=30 wait_until "a leader" manager health 2>/dev/null || true

@@ -122,7 +122,7 @@ volumes_of() {
   fi
   slots=$(highest_slot)
   in_parallel "$(hosts_of "$1")" on_volumes describe ||
-    refuse "the volumes of ${stack}_$1 cannot be examined. That needs an image of 0.1.2 or later"
+    refuse "the volumes of ${stack}_$1 cannot be examined"
 }
 
 # A healthy cluster may have begun empty, while the real one lies on another host: `check_one_cluster SERVICE IMAGE`.

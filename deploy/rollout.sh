@@ -93,7 +93,7 @@ update_in_steps() {
 
 # Fails if a rollout must not begin: `check_rollout FILE IMAGE`. It sets `checked_image` and `homes` for `deploy`.
 check_rollout() {
-  check_no_restore && check_backups "$2" || return
+  check_version "$2" && check_running_versions && check_saved_settings && check_no_restore && check_backups "$2" || return
   if [[ -z ${is_forced:-} ]]; then
     check_authority && check_certificates && check_zones || return
     [[ -n $(services_in "$1") ]] || refuse "$1 has no services, or does not indent them by two spaces" || return
@@ -313,7 +313,7 @@ wait_for_spare() {
   running=$(running_in "$1" 2>&1) || { [[ $running == *'no such service'* ]] || refuse "$running"; return; }
   [[ -n $running ]] || return 0
   mapfile -t names < <(cut -d ' ' -f 1 <<<"$running")
-  until said=$(can_restart "${names[@]}" 2>&1); do
+  until said=$(manager member can-restart "${names[@]}" 2>&1); do
     if [[ -n $(catching_up) ]]; then
       wait_for_catch_up || return
       had_leader=yes began=$SECONDS
@@ -331,10 +331,10 @@ wait_for_spare() {
   done
 }
 
-# Prints the voters that are catching up. Those before 0.1.4 do not say so, and only BEHIND shows it.
+# Prints the voters that are catching up.
 catching_up() {
   { manager status 2>/dev/null || true; } | awk '
-    $2 == "follower" { is_voter[$1] = 1; if ($3 + 0 > 1000) lags[$1] = 1 }
+    $2 == "follower" { is_voter[$1] = 1 }
     $2 == "applied:" && /catching up/ { lags[$1] = 1 }
     END { for (name in lags) if (name in is_voter) print name }' | sort | paste -sd ' '
 }
@@ -353,18 +353,6 @@ wait_for_catch_up() {
     sleep 1
     names=$(catching_up)
   done
-}
-
-can_restart() {
-  local said code=0
-  said=$(manager member can-restart "$@" 2>&1) || code=$?
-  # Managers before 0.1.2 lack that command.
-  if ((code == 2)); then
-    said=$(manager status | grep '^voters') || true
-    [[ ! $said =~ all\ answer|[0-9]\ of\ them\ may\ fail ]] || code=0
-  fi
-  echo "$said"
-  return "$code"
 }
 
 # Waits until a service has settled, and fails as soon as it will not. Only time without progress counts.

@@ -29,30 +29,46 @@ remember() {
 
 forget() { versions_of "$1" | xargs --no-run-if-empty docker config rm >/dev/null; }
 
-# Prints the stack's settings as NAME=VALUE. The files serve once the Swarm or the stack is gone.
-settings() {
+# Prints what `up.sh` has saved as NAME=VALUE. The files serve once the Swarm or the stack is gone.
+saved_settings() {
   local kept='' file
   if manages_swarm; then kept=$(recall settings) || return; fi
   if [[ -n $kept ]]; then
     echo "$kept"
   elif compgen -G "$created/settings/*" >/dev/null; then
     for file in "$created"/settings/*; do echo "${file##*/}=$(<"$file")"; done
+  fi
+}
+
+# Prints the stack's settings as NAME=VALUE.
+settings() {
+  local kept
+  kept=$(saved_settings) || return
+  if [[ -n $kept ]]; then
+    echo "$kept"
   elif has_stack; then
     settings_of_services
   fi
 }
 
-# Reads the settings of a stack that an earlier release has deployed from another host.
+# Reads what backups and restores must know of a stack that an operator has deployed from a file.
 settings_of_services() {
-  local service
-  service=$(voter_services | sed -n 1p)
-  variables_of "$service" | sed 's/_BOOTSTRAP_EXPECT=/_VOTERS=/; s/_RELAYS=/_RELAY_ADDRESS=/' |
+  variables_of "$(voter_services | sed -n 1p)" | sed 's/_BOOTSTRAP_EXPECT=/_VOTERS=/' |
     grep -Ff <(printf '%s=\n' "${setting_names[@]}")
-  template_of "$service" '{{with .Resources.Limits}}TELEGRAPH_MEMORY={{.MemoryBytes}}{{end}}'
   backups_mount | sed -n 's/^type=bind,"source=\(.*\)".*/TELEGRAPH_BACKUPS=\1/p'
   if services | grep '^public [1-9]' >/dev/null; then
     service_field public '{{range .Spec.EndpointSpec.Ports}}TELEGRAPH_PUBLIC_PORT={{.PublishedPort}}{{end}}'
   fi
+}
+
+# Fails if a rollout would reset the settings of a stack, because none are saved.
+check_saved_settings() {
+  local kept
+  kept=$(saved_settings) || return
+  [[ -n $kept ]] || ! has_stack ||
+    refuse "Nothing was changed, because the stack '$stack' has no saved settings, and would get the defaults. If you" \
+      "deploy it from your own file, go on with that (docs/operating/swarm.md, \"Without the scripts\"). Otherwise run" \
+      "the up.sh of 0.1.4 once, which saves them."
 }
 
 # Gives each variable of the stack files that is not set its last value. An upgrade would otherwise

@@ -28,9 +28,6 @@ installed=/etc/systemd/system
 data=/var/lib/telegraph
 # The last line of an installed unit, before the checksum of the other lines.
 mark='# The set-up command replaces this file, unless you edit it: '
-# Checksums of the units of 0.1.1, which had no such line.
-released='9d117db532e4aab08d375f1b1284d36215ced3946083e0d7e08105b71533834c
-7ec0ae5fb2b64e83fa18d1f6bc14d84ae9727f5350554e66f768c6a6a38e7efa'
 # The services do not see this shell's settings, so the commands below must not either.
 unset "${!TELEGRAPH_@}" "${!AWS_@}"
 
@@ -100,7 +97,7 @@ free_port() {
 checksum() { sha256sum | cut -d ' ' -f 1; }
 
 is_unedited() {
-  [[ -f $1 ]] && [[ $(tail -n 1 "$1") == "$mark$(head -n -1 "$1" | checksum)" || $released == *"$(checksum <"$1")"* ]]
+  [[ -f $1 ]] && [[ $(tail -n 1 "$1") == "$mark$(head -n -1 "$1" | checksum)" ]]
 }
 
 # Writes a file of a service, and has the service restarted if that is a change: `update SERVICE FILE TEXT`.

@@ -153,12 +153,12 @@ test_each_layout_pins_all_its_voters() {
 }
 
 test_a_moment_that_cannot_be_reached_stops_no_manager() {
-  mock_job() { [[ $* != *'volume pack '*'--before=2027-01-02 14:05Z' ]] || { echo 'a piece is missing' >&2; return 1; }; }
+  mock_job() { [[ $* != *'volume pack '*'--before=2027-01-02 14:05:00Z' ]] || { echo 'a piece is missing' >&2; return 1; }; }
   export -f mock_job
   export TELEGRAPH_BACKUP_URL=s3://bucket
   local place
   for place in b:/backups s3://bucket; do
-    ends 1 '^a piece is missing$' "$work/data.sh" restore "$place" --before '2027-01-02 14:05Z' --yes
+    ends 1 '^a piece is missing$' "$work/data.sh" restore "$place" --before '2027-01-02 14:05:00Z' --yes
   done
   ends 2 'only one of them' "$work/data.sh" restore b:/backups --latest --until T1-I2
   ends 2 'only restore' "$work/data.sh" recover --before T1-I2
@@ -238,14 +238,12 @@ mock_third_voter() {
 
 test_a_rollout_waits_beyond_its_patience_for_a_voter_that_catches_up() {
   mock_third_voter
-  local third
-  for third in 'manager-c-1  follower  5000' 'manager-c-1  follower  7\nmanager-c-1  applied: up to T1-I2, 7 behind, catching up'; do
-    echo 100 >"$work/looks"
-    ends 0 '^waiting for manager-c-1 to catch up$' wait_for_spare manager-a
-    (($(<"$work/looks") <= 0))
-    echo 1000 >"$work/looks"
-    ends 1 'manager-c-1 did not catch up within 3600 s' wait_for_spare manager-a
-  done
+  local third='manager-c-1  follower  7\nmanager-c-1  applied: up to T1-I2, 7 behind, catching up'
+  echo 100 >"$work/looks"
+  ends 0 '^waiting for manager-c-1 to catch up$' wait_for_spare manager-a
+  (($(<"$work/looks") <= 0))
+  echo 1000 >"$work/looks"
+  ends 1 'manager-c-1 did not catch up within 3600 s' wait_for_spare manager-a
 
   third='manager-c-1  away  -'
   in_parallel() { false; }
@@ -269,7 +267,6 @@ mock_return() {
   mock_zone
   export homes='manager-a a'
   mock_job() { [[ -z ${is_busy:-} ]]; }
-  can_judge() { [[ -z ${is_old:-} ]]; }
   judge_host() { [[ -z $verdict ]] || echo "$verdict manager-a-1 has old data"; }
 }
 
@@ -284,7 +281,6 @@ test_only_a_proof_keeps_a_returning_host_from_its_label() {
   verdict='' ends 0 '^$' "${check[@]}"
   verdict=abandoned labelled=a ends 0 '^$' "${check[@]}"
   verdict=abandoned tasks_on=a ends 0 '^$' "${check[@]}"
-  verdict=abandoned is_old=yes ends 0 'not checked for old data' "${check[@]}"
   verdict='' is_busy=yes ends 1 'were not examined. Repeat' "${check[@]}"
 }
 
@@ -328,6 +324,59 @@ END
   newer=$better ends 9 "data.sh restore $better.stopping" "${recover[@]}" --from c1
   newer=away ends 9 'bucket was not compared.*stopping' "${recover[@]}"
   newer='' ends 9 'on b..stopping' "${recover[@]}"
+}
+
+# Copies the scripts to a folder, with a stack whose images are named after their versions. `wanted` is the image to
+# deploy, `runs` has those of the managers, and this host lacks `elsewhere`. A rollout that may begin ends with code 9.
+mock_versions() {
+  mkdir "$work/$1"
+  cp "$work"/*.sh "$scripts/stack-single.yml" "$work/$1"
+  cat >>"$work/$1/common.sh" <<'END'
+docker() {
+  [[ $* == run*--version ]] || return 0
+  [[ ${*: -2:1} != "${elsewhere:-}" ]] && echo "telegraph-manager ${*: -2:1}"
+}
+mock_job() { [[ $* == *--version && -z ${is_silent:-} ]] && echo "telegraph-manager ${*: -2:1}"; }
+current_image() { echo "${wanted:-0.2.0}"; }
+services() { echo 'manager 3'; }
+running_in() { xargs -rn 1 <<<"${runs-0.1.4}" | awk '{ print "manager-" NR, "b", $1, "task" }'; }
+manages_swarm() { true; }
+recall() { [[ $1 != settings ]] || echo "${saved-TELEGRAPH_VOTERS=3}"; }
+settings_of_services() { echo TELEGRAPH_VOTERS=3; }
+has_stack() { [[ -z ${is_first:-} ]]; }
+prepare() { true; }
+check_backups() { exit 9; }
+END
+}
+
+test_a_release_before_0_1_4_is_neither_deployed_nor_upgraded() {
+  mock_versions versions
+  local up=$work/versions/up.sh way='Upgrade a stack to 0.1.4 first, with the scripts of that release' version
+  for version in 0.1.0 0.1.3+cbcf5e5; do
+    wanted=$version ends 1 "^Nothing was changed, because the image has telegraph-manager 0.1.*$way" "$up"
+    wanted=$version ends 1 "$way" "$up" --force
+    wanted=$version ends 1 "$way" "$work/versions/data.sh" recover
+    runs="0.1.4 $version" ends 1 "^Nothing was changed, because manager-2 runs telegraph-manager 0.1.*$way" "$up"
+  done
+  runs=0.1.3 elsewhere=0.1.3 ends 1 "$way" "$up"
+  runs=0.1.4 elsewhere=0.1.4 is_silent=yes ends 9 '^$' "$up"
+  runs='' ends 9 '^$' "$up"
+  for version in 0.1.4+3a017b9 0.1.10 0.2.0+1a2b3c4.dirty 10.1.0; do
+    wanted=$version runs='0.1.4 0.2.0' ends 9 '^$' "$up"
+  done
+}
+
+test_a_stack_without_saved_settings_is_not_reset() {
+  mock_versions unsaved
+  local up=$work/unsaved/up.sh files=$work/unsaved/created/telegraph/settings
+  saved='' ends 1 '^Nothing was changed.*no saved settings.*up.sh of 0.1.4' "$up"
+  saved='' ends 1 'no saved settings' "$up" --force
+  saved='' is_first=yes runs='' ends 9 '^$' "$up"
+  # A stack from an operator's own file can still be backed up and restored.
+  saved='' ends 0 '^TELEGRAPH_VOTERS=3$' bash -c "source ${work@Q}/unsaved/common.sh; settings"
+  mkdir -p "$files"
+  echo 3 >"$files/TELEGRAPH_VOTERS"
+  saved='' ends 9 '^$' "$up"
 }
 
 # Runs a script with the programs of this machine apart from some, and a Docker that has nothing: `without PATTERN SCRIPT`.

@@ -32,7 +32,7 @@ for name in "${@:-three_zones}"; do
     from_file) steps+=(hosts file_install file_upgrade file_restore) ;;
     one_host) steps+=(spread gathering strays stray_recovery pinned_power_cuts) ;;
     tutorial)
-      steps+=(hosts seats_strays seats_secrets seats_spread seats_from_0_1_3 seats_new_image seats_power_cuts seats_replacement) ;;
+      steps+=(hosts seats_install seats_secrets seats_spread seats_spread_secrets seats_new_image seats_power_cuts seats_replacement) ;;
     *) steps+=("$name") ;;
   esac
 done

@@ -104,10 +104,6 @@ if [[ -n $wanted_managers ]]; then
   fi
   export TELEGRAPH_VOTERS=$wanted_managers
 fi
-# Older managers give any standby the vote of a lost zone, unless they wait very long.
-if [[ -n $port && $(docker run --rm --network none "$(current_image)" serve --help) != *--never-votes* ]]; then
-  export TELEGRAPH_DEAD_AFTER=${TELEGRAPH_DEAD_AFTER:-365d}
-fi
 check_rollout "$stack_file" "$(current_image)"
 check_relays
 is_checked=yes

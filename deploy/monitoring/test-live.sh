@@ -107,5 +107,5 @@ ends NoLeader
 echo "The port is closed on purpose."
 crash "${standbys[@]}"
 eventually "ALERTS{alertname='NoPublishedPort'}"
-for name in "${standbys[@]}"; do telegraph-manager member remove "$name" --yes --data-dir manager-1/data >/dev/null; done
+for name in "${standbys[@]}"; do telegraph-manager member remove "$name" --data-dir manager-1/data >/dev/null; done
 ends NoPublishedPort

@@ -182,9 +182,8 @@ published_up() {
   address=$host:18443
   link=$(deploy/up.sh --no-people --managers 3 --publish 18443 --relay "$host:17443" | link_in)
   says "anybody can register" manager account invite
-  # A mode that was set by hand stays, and so does all else, even without the records of this release.
+  # A mode that was set by hand stays, and so does all else, even on a host without the files of the last call.
   docker service update --detach --no-resolve-image --env-add TELEGRAPH_REGISTRATION=invite "${stack}_public"
-  forget settings
   rm -r "$created/settings"
   deploy/up.sh --no-people
   [[ $(manager account invite 2>&1) != *anybody* ]]

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # The variables are those of test-hosts.sh.
-# Part of test-hosts.sh: stack-single.yml in a Swarm with several managers, as 0.1.2 has deployed it. It has
-# no pin, and knows its image by the id.
+# Part of test-hosts.sh: stack-single.yml in a Swarm with several managers. It has no pin, and knows its
+# image by the id.
 
 voters_on() { at "$1" ps --filter "name=^${stack}_manager\." --format '{{.Names}}' | awk -F . '{ print "manager-" $2 }'; }
 has_voters_on() { [[ $(voters_on "$1" | wc -l) == "$2" ]]; }
@@ -25,8 +25,7 @@ step_spread() {
 }
 
 step_gathering() {
-  # shellcheck disable=SC2034 # `manual` reads it.
-  local name before page=docs/operating/upgrading-older.md
+  local name before
   set_availability pause c
   for name in $(voters_on c); do
     manual c "manager member can-restart NAME && docker stop \$(container_of NAME)" "NAME=$name"

@@ -8,9 +8,6 @@ export SEATS_IMAGE=127.0.0.1:0/seats:1
 # Runs a line that the tutorial must have, like `manual`.
 taught() { page=$tutorial manual "$@"; }
 
-# Runs a line of the steps for the stack of 0.1.2.
-advised() { page=docs/operating/upgrading-older.md manual "$@"; }
-
 # Prints the tutorial's lines from one pattern to another, or to the end of their block.
 passage() { sed -n "/$1/,/${2:-^\`\`\`}/p" "$tutorial" | grep -v '^```'; }
 
@@ -25,7 +22,6 @@ deploy_seats() { on a "$(grep '^SUM=.* docker stack deploy' "$tutorial" || echo 
 
 # Runs a command of `seats` in a node of a host.
 seats_at() { at "$1" exec "$(at "$1" ps --quiet --latest --filter name=seats_ --filter health=healthy)" /seats "${@:2}"; }
-has_no_seats() { [[ -z $(at "$1" ps --all --quiet --filter name=seats_) ]]; }
 all_seats_vote() { seats_at "$1" health && says '"answering":3' seats_at "$1" status --json; }
 
 # Calls a node from its host, which needs no published port: `call_seats HOST ROUTE JSON`.
@@ -62,54 +58,18 @@ copy_seats() { taught a 'docker save $SEATS_IMAGE | ssh MACHINE docker load' "ss
 label_seats() { taught a 'docker node update --label-add seats_nodeN=data MACHINE' "nodeN=node$1" "MACHINE=host-$2"; }
 unlabel_seats() { taught a 'docker node update --label-rm seats_nodeN MACHINE' "nodeN=node$1" "MACHINE=host-$2"; }
 
-# Prints the stack of 0.1.3, which had no ports, and secrets with fixed names.
-stack_of_0_1_3() { passage '^version:' ^END | sed '$d; /^ *ports:/d; s/name: [a-z_]*$SUM, //'; }
-
-# Runs the stack of 0.1.2, with all tasks on one host.
-deploy_old_seats() {
-  {
-    stack_of_0_1_3 | sed -n '1,/^services:/p'
-    cat <<END
-  seats:
-    <<: *node
-    hostname: node{{.Task.Slot}}
-    environment: {<<: *settings, SEATS_BACKUP_DIR: "/backups/node{{.Task.Slot}}"}
-    volumes: ["data:/data", "backups:/backups"]
-    deploy: {replicas: 3, endpoint_mode: dnsrr, placement: {constraints: [node.hostname == host-$1]}}
-volumes: {data: {name: "seats_data{{.Task.Slot}}"}, backups: {}}
-END
-    stack_of_0_1_3 | sed -n '/^volumes:/d; /^networks:/,$p'
-  } >"$lab/a/old.yml"
-  on a 'docker stack deploy --resolve-image never -c old.yml seats'
-  wait_until "a cluster on host $1" all_seats_vote "$1"
-}
-
-# The old stack has begun empty on host b. The manual's steps bring back the cluster of host a.
-step_seats_strays() {
+# All three nodes begin on host a.
+step_seats_install() {
   local host number
   install -D --strip "$seats" "$lab/a/target/debug/seats"
   on a "target/debug/seats certs init; target/debug/seats token add shop --allow commands,queries --tokens tokens >$work/token"
   on a "$(passage '^mkdir -p image' '^docker build'; passage '^cat >stack.yml' ^END)"
   for host in b c; do copy_seats "$host"; done
-  for host in a b; do
-    deploy_old_seats "$host"
-    wait_until "a sale" buy_seat "guest-of-$host" "$host"
-    advised a 'docker service rm seats_seats'
-    wait_until "the old containers to go" has_no_seats "$host"
-  done
-
-  for host in a b; do
-    advised "$host" 'docker run --rm -v seats_dataN:/data -v seats_backups:/backups $SEATS_IMAGE backup /backups/dataN.backup --json' \
-      dataN=data1 | tee "$work/volume-$host"
-    says "guest-of-$host" advised "$host" \
-      'docker run --rm --tmpfs /tmp -v seats_backups:/backups $SEATS_IMAGE dump --backup /backups/dataN.backup' dataN=data1
-  done
-  [[ $(jq .cluster_id "$work/volume-a") != "$(jq .cluster_id "$work/volume-b")" ]]
   for number in 1 2 3; do label_seats "$number" a; done
   deploy_seats
-  echo guest-of-a >"$work/acknowledged"
-  wait_until "the first cluster" all_seats_vote a
-  wait_until "its seat" has_all_writes seat_holders a
+  wait_until "a cluster" all_seats_vote a
+  wait_until "a sale" buy_seat guest
+  echo guest >"$work/acknowledged"
 }
 
 step_seats_spread() {
@@ -196,17 +156,9 @@ step_seats_secrets() {
   change_secrets shop till
 }
 
-# The three machines go back to the stack of 0.1.3, and from there to the present one.
-step_seats_from_0_1_3() {
-  local homes=([1]=a b c) host
-  taught a 'docker stack rm seats'
-  for host in a b c; do wait_until "the containers to go" has_no_seats "$host"; done
-  for host in a b c; do wait_until "the network to go" on "$host" 'is_empty network name=seats_default'; done
-  stack_of_0_1_3 >"$lab/a/stack.yml"
-  on a 'docker stack deploy --resolve-image never -c stack.yml seats'
-  seats_are_back
-
-  in_turn follow "$(passage '^cat >stack.yml' ^END && echo roll)"
+# The same on three machines, of which the certificate names only the first.
+step_seats_spread_secrets() {
+  local homes=([1]=a b c)
   follow "seats certs renew --host $(address_of b) --host $(address_of c)"
   change_secrets till kiosk
 }
