@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Records in releases/COMMIT what a release stores and offers, from its own programs and sources.
-# Needs git, GNU tar and faketime, and the tools of the scripts in record/.
+# Records in releases/COMMIT the data that the programs of a release store, and replaces
+# descriptors.bin with its protobuf descriptors. Needs git, GNU tar and faketime.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 here=$PWD/tests/compatibility
@@ -21,8 +21,7 @@ trap 'rm -r "$records"' EXIT
 RELEASE_PROGRAMS=$release/programs RELEASE_RECORDS=$records cargo test --locked --test compatibility \
   --config 'target."cfg(unix)".runner = "faketime -m --exclude-monotonic -f +100y"' \
   -- --ignored stored::record
-"$here/record/surface.sh" "$release/source" "$release/programs" "$records"
-"$here/record/api.sh" "$release/source" "$records"
+cp "$release/programs/descriptors.bin" "$here/descriptors.bin"
 basename "$records" >>"$here/releases/order.txt"
 trap - EXIT
 echo "recorded in $records"

@@ -10,7 +10,7 @@ commit=$(git rev-parse --verify --quiet "${1:?usage: build-release.sh COMMIT}^{c
 checkout=$PWD
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 release=$target/releases/${commit:0:7}
-# The present service of the fault tests becomes an example of each release that has the host.
+# The present service of the fault tests becomes an example of the release.
 service=$checkout/tests/slow/tests/numbers.rs
 examples=$release/source/raft-core/host/examples
 
@@ -32,7 +32,9 @@ build() {
   rm -rf "$release"
   mkdir -p "$release/source" "$release/unfinished/examples"
   git archive "$commit" | tar -x --touch -C "$release/source"
-  [[ ! -d $examples ]] || cp "$service" "$examples"
+  cp "$service" "$examples"
+  # A program that writes a kind of data may be younger than the release that it is to record.
+  cp -rn tests/compatibility/examples "$release/source/tests/compatibility"
   cd "$release/source"
   export CARGO_TARGET_DIR=$PWD/target CARGO_BUILD_BUILD_DIR=$PWD/target
   export RUSTC_WORKSPACE_WRAPPER='' CARGO_INCREMENTAL=0
@@ -44,6 +46,9 @@ build() {
   cargo build --locked --bin 'telegraph*' --bin 'raft-core*' --examples
   find target/debug -maxdepth 1 -type f -executable -exec mv -t ../unfinished {} +
   find target/debug/examples -type f -executable -exec mv -t ../unfinished/examples {} +
+  # Of the builds of that crate, the one with all features has the most descriptors.
+  find target/debug/build -name descriptors.bin -printf '%s %p\n' | sort -n | tail -n 1 | cut -d' ' -f2- |
+    xargs -I{} cp {} ../unfinished
   rm -r target
   mv ../unfinished ../programs
 }
@@ -51,6 +56,6 @@ build() {
 mkdir -p "$target/releases"
 exec 9>"$release.lock"
 flock 9
-[[ ! -d $examples ]] || cmp -s "$service" "$examples/numbers.rs" || rm -rf "$release/programs"
+cmp -s "$service" "$examples/numbers.rs" || rm -rf "$release/programs"
 [[ -d $release/programs ]] || build >&2
 echo "$release"

@@ -12,6 +12,7 @@ mod keys;
 mod ledger;
 mod library;
 pub(crate) mod members;
+mod migrations;
 mod record;
 mod records;
 pub(crate) mod remote;

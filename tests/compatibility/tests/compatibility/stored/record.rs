@@ -15,8 +15,8 @@ use crate::site::{Site, steps};
 use crate::stored::members::{Kind, Members, NEVER};
 use crate::stored::records::{Records, remove};
 use crate::stored::{
-    answer, browser, credentials, formats, host, keys, ledger, library, remote, restore_managers,
-    retries, story,
+    answer, browser, credentials, formats, host, keys, ledger, library, migrations, remote,
+    restore_managers, retries, story,
 };
 
 /// Keys whose values are not stored: wording, and the circumstances of one run.
@@ -66,6 +66,7 @@ fn a_release_is_recorded() {
     }
     if Old.judges_volumes() {
         pack(&records, "sqlite", ledger::write(Old, ledger::SQLITE_STORE).path());
+        pack(&records, "migrations", migrations::write(Old).path());
         pack(&records, "set-back", retries::write_two_pasts(Old).path());
     }
     record_messenger(&records);

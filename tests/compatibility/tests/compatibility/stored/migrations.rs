@@ -1,0 +1,122 @@
+//! An SQLite database that has had five migrations: three before its snapshot, and two in the log
+//! behind that. The last one has failed once, and was repeated after a correction of the data.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use telegraph_service::testing::{free_address, text};
+use tempfile::TempDir;
+
+use crate::site::programs::Programs::{self, New};
+use crate::site::programs::printed;
+use crate::stored::ledger::copy_without;
+use crate::stored::records::check_with_releases;
+
+const PROGRAM: &str = "examples/sqlite_shop";
+
+/// Each start of the service, with its build and the steps of `examples/sqlite_shop.rs`.
+const STORY: [(&str, &[&str]); 6] = [
+    (
+        "1",
+        &[
+            "migrate",
+            "a: INSERT INTO items (name, price) VALUES ('green tea', 2.5), ('café ñ', 0.1 + 0.2)",
+            "b: INSERT INTO grants VALUES ('alice', 1), ('bob', 2) RETURNING rowid",
+            "c: INSERT INTO grants VALUES ('nobody', 9)",
+        ],
+    ),
+    (
+        "2",
+        &[
+            "migrate",
+            "d: INSERT INTO items (name, token) VALUES ('sold', randomblob(4)) RETURNING id, token",
+            "e: DELETE FROM items WHERE name = 'sold'",
+        ],
+    ),
+    (
+        "3",
+        &[
+            "migrate",
+            "f: INSERT INTO stock VALUES ('top', 9223372036854775807), ('', NULL)",
+            "snapshot",
+            "g: INSERT INTO items (name, price) VALUES ('black tea', 4) RETURNING id",
+        ],
+    ),
+    ("4", &["migrate", "h: INSERT INTO items (name) VALUES ('black tea') RETURNING id"]),
+    ("5", &["migrate", "i: UPDATE items SET name = 'white tea' WHERE id = 5 RETURNING name"]),
+    (
+        "5",
+        &[
+            "migrate",
+            "j: INSERT INTO items (name) VALUES ('black tea')",
+            "k: UPDATE stock SET count = abs(random() % 99) WHERE shelf = '' RETURNING count",
+            "dump",
+            "die",
+        ],
+    ),
+];
+
+#[test]
+fn a_migrated_database_opens_is_replayed_and_is_restored_whole() {
+    check_with_releases("migrations", &write(New), |original| {
+        check_answers(copy_without(original, &[]).path());
+
+        let without_store = copy_without(original, &["store"]);
+        check_answers(without_store.path());
+
+        let restored = copy_without(original, &["store", "data"]);
+        restore(restored.path());
+        check_answers(restored.path());
+    });
+}
+
+/// Plays the story, and saves the answers to its writes and its dump in `answers.json`.
+pub(super) fn write(programs: Programs) -> TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path();
+
+    let mut answers = Vec::new();
+    for (build, steps) in STORY {
+        let printed = play(root, programs, build, steps);
+        answers.extend(steps.iter().zip(printed));
+    }
+    let failures = answers.iter().filter(|(_, answer)| answer == "failed");
+    assert_eq!(failures.count(), 1, "{answers:?}");
+
+    answers.retain(|(step, _)| !["migrate", "snapshot"].contains(step));
+    fs::write(root.join("answers.json"), serde_json::to_string_pretty(&answers).unwrap()).unwrap();
+
+    let data = root.join("data");
+    let backup = root.join("shop.backup");
+    let arguments = ["--json", "backup", "--whole-log", text(&data), text(&backup)];
+    printed(&programs.run("raft-core", &arguments));
+    directory
+}
+
+/// Each repeated write must get its first reply and change nothing, and a new one must be applied.
+fn check_answers(root: &Path) {
+    let file = fs::read(root.join("answers.json")).unwrap();
+    let answers: Vec<(String, Value)> = serde_json::from_slice(&file).unwrap();
+    let (mut steps, mut expected): (Vec<&str>, Vec<Value>) =
+        answers.iter().map(|(step, answer)| (step.as_str(), answer.clone())).unzip();
+
+    steps.push("new: INSERT INTO items (name) VALUES ('mate') RETURNING id");
+    expected.push(["[Integer(6)]"].into());
+    assert_eq!(play(root, New, "5", &steps), expected);
+}
+
+fn restore(root: &Path) {
+    let backup = root.join("shop.backup");
+    let data = format!("--data-dir={}", text(&root.join("data")));
+    let member = format!("--member=1={}", free_address());
+    let arguments = ["--json", "restore", text(&backup), &data, "--node-id=1", &member];
+    printed(&New.run("raft-core", &arguments));
+}
+
+fn play(root: &Path, programs: Programs, build: &str, steps: &[&str]) -> Vec<Value> {
+    fs::create_dir_all(root.join("store")).unwrap();
+    let address = free_address().to_string();
+    let arguments = [&[build, text(root), &address], steps].concat();
+    serde_json::from_value(printed(&programs.run(PROGRAM, &arguments))).unwrap()
+}
