@@ -82,7 +82,6 @@ gate() {
   local chosen=() name
   case ${1:-} in
     --release | --full) list_option=$1; shift ;;
-    --due) shift ;;
   esac
   for name in "${stages[@]}"; do
     ! is_listed "$name" || chosen+=("$name")

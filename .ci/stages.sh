@@ -348,20 +348,17 @@ need_releases() {
   need_programs
 }
 
-# Rolling upgrades from the newest release, and rollbacks to it.
+# Rolling upgrades from the last release, and rollbacks to it.
 stage_previous_release() {
   need_releases
-  RELEASE=$(tail -n 1 tests/compatibility/releases/order.txt) tests/compatibility/mixed.sh
+  tests/compatibility/mixed.sh
   tests/slow/hosted.sh --upgrade
 }
 
-# All releases beside the present code.
-stage_releases() {
+# The operator's fault test must find the known faults of earlier releases.
+stage_known_faults() {
   need_releases
-  tests/compatibility/mixed.sh
   tests/slow/hosted.sh --find-bugs
-  RELEASE=c4f96467 tests/slow/hosted.sh --upgrade
-  RELEASE=ef5b0b60 tests/slow/hosted.sh --upgrade
 }
 
 # Managers as processes on a network that is cut and renumbered.

@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use std::error::Error;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::{env, fs};
 
 const FILES: [(&str, &str); 6] = [
@@ -36,20 +36,5 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".telegraph.peer.v1.Chunk")
         .codec_path("crate::codec::ReservingCodec")
         .compile_fds(descriptors)?;
-    if env::var_os("CARGO_FEATURE_RAFT").is_some() {
-        provide_propose(&out.join("telegraph.raft.v1.rs"))?;
-    }
     Ok(())
-}
-
-/// Gives `RaftService::propose` a default, so that implementations without it still compile.
-/// tonic's own option for defaults would remove the trait's associated stream types.
-fn provide_propose(generated: &Path) -> Result<(), Box<dyn Error>> {
-    const BODY: &str = r#" { drop(request); Err(tonic::Status::unimplemented("Propose")) }"#;
-    let (mut code, mut at) = (fs::read_to_string(generated)?, 0);
-    for next in ["pub trait RaftService", "fn propose(", ";"] {
-        at += code[at..].find(next).ok_or_else(|| format!("the generated code lacks `{next}`"))?;
-    }
-    code.replace_range(at..=at, BODY);
-    Ok(fs::write(generated, code)?)
 }

@@ -39,7 +39,6 @@
 
 mod apply;
 mod database;
-mod deprecated;
 mod error;
 mod model;
 mod reader;
@@ -52,8 +51,6 @@ mod view;
 
 #[cfg(any(test, feature = "memory"))]
 pub use database::memory::MemoryDatabase;
-#[doc(hidden)]
-pub use deprecated::*;
 pub use error::{SnapshotError, StoreError};
 pub use model::account::{Account, Device, MAX_ADDRESSES, MAX_DEVICE_NAME, Presence};
 pub use model::command::{

@@ -51,7 +51,6 @@ mod config;
 mod context;
 mod crypto;
 mod delivery;
-mod deprecated;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
@@ -69,8 +68,6 @@ pub use crypto::key::error::KeyError;
 pub use crypto::key::recovery::RecoveryCode;
 pub use crypto::password::{Derived, derive};
 pub use crypto::safety_number::SafetyNumber;
-#[doc(hidden)]
-pub use deprecated::*;
 pub use messenger::Messenger;
 pub use messenger::error::{ComposeError, MessengerError};
 pub use messenger::history::Cursor;

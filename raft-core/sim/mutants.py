@@ -22,7 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 # With these arguments, three packages use one build of their dependencies.
-SHARED = "-p raft-core -p peer-messaging -F raft-core/services,raft-core/testing,raft-core/tools"
+SHARED = "-p raft-core -p peer-messaging -F raft-core/testing,raft-core/tools"
 
 # Package, other arguments of its build, its sources, files to mutate, choice of its unit tests.
 PARTS = {

@@ -169,7 +169,6 @@ mod builder;
 pub mod command;
 mod config;
 mod consensus;
-mod deprecated;
 pub mod error;
 mod formation;
 #[cfg(feature = "fuzzing")]
@@ -194,8 +193,6 @@ mod types;
 
 pub use builder::NodeBuilder;
 pub use config::Config;
-#[doc(hidden)]
-pub use deprecated::*;
 pub use node::Node;
 pub use raft_core_types::answer::Answer;
 pub use raft_core_types::applied::Applied;

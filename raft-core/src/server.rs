@@ -41,10 +41,9 @@ use raft_core_types::member::NodeId;
 use telegraph_proto::raft::raft_service_server::RaftService;
 use telegraph_proto::raft::{
     AppendReply, AppendRequest, Caller, HelloReply, HelloRequest, JoinReply, JoinRequest,
-    PromiseReply, PromiseRequest, ProposeReply, ProposeRequest, ProposeStreamReply,
-    ProposeStreamRequest, ReadIndexReply, ReadIndexRequest, SnapshotChunk, SnapshotMeta,
-    SnapshotOffsetReply, SnapshotOffsetRequest, SnapshotReply, TransferLeaderReply,
-    TransferLeaderRequest, VoteReply, VoteRequest,
+    PromiseReply, PromiseRequest, ProposeStreamReply, ProposeStreamRequest, ReadIndexReply,
+    ReadIndexRequest, SnapshotChunk, SnapshotMeta, SnapshotOffsetReply, SnapshotOffsetRequest,
+    SnapshotReply, TransferLeaderReply, TransferLeaderRequest, VoteReply, VoteRequest,
 };
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status, Streaming};
@@ -259,13 +258,6 @@ impl RaftService for Service {
         request: Request<Streaming<ProposeStreamRequest>>,
     ) -> Result<Response<Self::ProposeStreamStream>, Status> {
         self.answer_propose_stream(remote(&request), request.into_inner()).await.map(Response::new)
-    }
-
-    async fn propose(
-        &self,
-        request: Request<ProposeRequest>,
-    ) -> Result<Response<ProposeReply>, Status> {
-        self.answer_propose(remote(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn promise(

@@ -37,8 +37,6 @@ mod seeded;
 mod simulated;
 mod suite;
 
-#[doc(hidden)]
-pub use crate::deprecated::testing::*;
 pub use crate::node::environment::Environment;
 pub use crate::runtime::clock::{SystemClock, WallClock};
 #[cfg(feature = "planted-bugs")]

@@ -3,7 +3,7 @@
 #
 #   hosted.sh [FIRST [COUNT]]   runs COUNT seeds (1) from FIRST (1) on, NEMESIS_JOBS (3) at a time
 #   hosted.sh --find-bugs       must find five faults of the releases 0.1.1 to 0.1.3, or those of RELEASE
-#   hosted.sh --upgrade         upgrades from the newest release, or RELEASE, and rolls back under load
+#   hosted.sh --upgrade         upgrades from the last release, and rolls back under load
 #   hosted.sh --kills SEED N    kills nodes N times, while their tables are flushed all the time
 #   hosted.sh --power-losses SEED N    does the same with power losses, and needs /dev/fuse
 #
@@ -72,15 +72,14 @@ if [[ ${1:-} == --find-bugs ]]; then
     fi
   done
 elif [[ ${1:-} == --upgrade ]]; then
-  : "${RELEASE:=$(tail -n 1 tests/compatibility/releases/order.txt)}"
-  NEMESIS_RELEASE=$(tests/compatibility/build-release.sh "$RELEASE")/programs/examples/numbers
+  release=$(tail -n 1 tests/compatibility/releases/order.txt)
+  NEMESIS_RELEASE=$(tests/compatibility/build-release.sh "$release")/programs/examples/numbers
   export NEMESIS_RELEASE NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers}
   export NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
   for state in memory tables; do
     echo "state: $state"
     NEMESIS_STATE=$state run "${NEMESIS_SEED:-1}" hosted_nodes_are_upgraded
-    # 0.1.1 has stored no replies.
-    [[ $RELEASE == c4f9646* ]] || NEMESIS_STATE=$state tests/slow/fixed-service.sh "$NEMESIS_RELEASE" "$NEMESIS_PROGRAM"
+    NEMESIS_STATE=$state tests/slow/fixed-service.sh "$NEMESIS_RELEASE" "$NEMESIS_PROGRAM"
   done
 elif [[ ${1:-} == --kills || ${1:-} == --power-losses ]]; then
   export NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers} NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}

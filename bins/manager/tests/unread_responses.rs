@@ -11,7 +11,7 @@ use hyper::client::conn::http2;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::pki_types::ServerName;
-use telegraph_manager::certs::SERVER_NAME;
+use telegraph_service::certs::SERVER_NAME;
 use telegraph_service::testing::{Child, tls};
 use telegraph_test_support::clean_command;
 use tokio::net::TcpStream;

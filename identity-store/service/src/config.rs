@@ -13,8 +13,7 @@ pub use raft_core_ops::backup::schedule::BackupSchedule;
 use serde::Deserialize;
 
 use crate::limits::limiter::LoginLimit;
-
-const LOG: &str = "telegraph_manager::config";
+use crate::log_target::LOG;
 
 /// Percentage of this process's file limit that client connections can use. The log, the view and
 /// the connections to other managers need the rest.

@@ -57,12 +57,12 @@ mod api;
 pub mod certs;
 mod clock;
 mod config;
-mod deprecated;
 mod edge;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
 mod limits;
+mod log_target;
 #[doc(hidden)]
 pub mod operator;
 mod presence;
@@ -76,8 +76,6 @@ pub use clock::unix_ms;
 pub use config::{
     BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy, exposure, relays,
 };
-#[doc(hidden)]
-pub use deprecated::*;
 pub use edge::probe;
 pub use edge::problem::ProblemKind;
 pub use edge::route::{Access, Route};

@@ -43,6 +43,7 @@ use crate::config::{ConfigError, ManagerConfig};
 use crate::edge::state::Edge;
 use crate::edge::{self, grpc, openapi, operations};
 use crate::limits::limiter::Limiter;
+use crate::log_target::LOG;
 use crate::presence::handle::PresenceHandle;
 use crate::presence::worker::PresenceWorker;
 use crate::server::error::ManagerError;
@@ -50,8 +51,6 @@ use crate::server::followers::{report_health, set_health};
 use crate::server::hooks::HOOKS;
 use crate::server::start::{announce, bind_discovery, bind_https, prepare};
 use crate::telemetry::metrics::Metrics;
-
-const LOG: &str = "telegraph_manager::server";
 
 /// A running identity manager.
 ///
@@ -296,7 +295,7 @@ impl Manager {
     pub async fn wait_until_expendable(&self) {
         let on_wait = || {
             tracing::warn!(
-                target: "telegraph_manager::server::departure",
+                target: LOG,
                 "delaying shutdown, because the others would have no quorum: waiting until another \
                  manager returns or --stop-wait expires"
             );

@@ -9,8 +9,6 @@ use crate::tables::checksum::Checksum;
 use crate::tables::key_values::{Sink, WriteBatch};
 use crate::tables::ranges::Ranges;
 
-const LOG: &str = "identity_store::generation";
-
 /// Tables that are deleted on drop unless they are current, which may take seconds.
 pub(crate) struct Generation {
     /// Closed before `files` deletes them.
@@ -57,7 +55,7 @@ impl Drop for Files {
             && let Err(error) = self.database.delete(self.number)
         {
             tracing::warn!(
-                target: LOG, %error,
+                %error,
                 "failed to delete an old account database; will retry at the next start"
             );
         }

@@ -64,7 +64,7 @@ fn set_aside(data_dir: &DataDir, why: &str) -> Result<(), StoreError> {
     let path = data_dir.set_aside()?;
     let kept = path.display();
     tracing::error!(
-        target: "identity_store::view", why, %kept,
+        why, %kept,
         "the account database is unusable and is set aside; it will be rebuilt automatically, so \
          wait for the start to finish"
     );

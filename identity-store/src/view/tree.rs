@@ -21,8 +21,6 @@ use crate::view::pre_images::PreImages;
 use crate::view::range_log::{self, RangeLog};
 use crate::view::unverified::Unverified;
 
-const LOG: &str = "identity_store::tree";
-
 /// Memory for the pre-images of a snapshot view, in bytes: some fifty thousand accounts.
 const PRE_IMAGE_BYTES: usize = 64 << 20;
 
@@ -161,7 +159,7 @@ impl Tree {
         let mut compaction = self.compaction();
         if let Some(Err(error)) = compaction.as_ref().map(|it| it.mirror(changes.clone())) {
             tracing::warn!(
-                target: LOG, %error,
+                %error,
                 "aborted the compaction of the account database after a failed write; the current \
                  database stays in use, and automatic compaction is retried later. Check the disk \
                  and its free space"

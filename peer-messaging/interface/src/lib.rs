@@ -31,6 +31,7 @@ pub mod config;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
+mod log_target;
 mod memory;
 #[doc(hidden)]
 pub mod opening;

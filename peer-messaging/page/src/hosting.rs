@@ -25,7 +25,8 @@ use tokio::time::sleep;
 use zeroize::Zeroizing;
 
 use crate::app::{App, Choices, Settings};
-use crate::server::{self, Event, LOG};
+use crate::log_target::LOG;
+use crate::server::{self, Event};
 
 const SOCKET: &str = "page.sock";
 /// Interval at which the two programs look for each other.

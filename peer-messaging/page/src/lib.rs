@@ -23,6 +23,7 @@ mod failure;
 mod files;
 mod hosting;
 mod invitation;
+mod log_target;
 mod push;
 mod remote;
 mod routes;

@@ -13,9 +13,8 @@ use telegraph_web::remote::RemoteUrl;
 use telegraph_web::{Document, Server, Site};
 
 use crate::app::App;
+use crate::log_target::LOG;
 use crate::{bookmark, files, routes};
-
-pub(super) const LOG: &str = "telegraph_client::web";
 
 macro_rules! assets {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("../assets/", $name)))),*] };

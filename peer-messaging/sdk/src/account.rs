@@ -16,10 +16,9 @@ use zeroize::Zeroizing;
 
 pub use crate::directory::clock::unix_ms;
 use crate::directory::managers::ManagerClient;
+use crate::log_target::LOG;
 use crate::profile::vault::{Key, Vault, VaultError};
 use crate::profile::{Profile, ProfileError, RELAYS};
-
-const LOG: &str = "telegraph_client::account";
 
 /// Statement numbers reserved by one write of the vault. A process that ends loses the numbers it
 /// did not use; there are 2^64 of them.

@@ -36,13 +36,12 @@ use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
 use crate::event::{ClientEvent, EventSender};
+use crate::log_target::LOG;
 use crate::options::{self, Options};
 use crate::presence::Presence;
 pub use crate::presence::reachability::Reachability;
 use crate::profile::settings::Settings;
 use crate::profile::{Profile, RESTORING};
-
-const LOG: &str = "telegraph_client::client";
 
 /// Time limit for asking managers what is not essential: whether a user exists, and whether the
 /// session is live.

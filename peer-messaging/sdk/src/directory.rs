@@ -27,9 +27,8 @@ use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
 use crate::directory::person::{Person, VerificationError};
 use crate::event::{ClientEvent, EventSender};
+use crate::log_target::LOG;
 use crate::profile::Profile;
-
-const LOG: &str = "telegraph_client::directory";
 
 /// Maximum number of users kept in memory. When it is reached, the cache is cleared and users are
 /// looked up again.

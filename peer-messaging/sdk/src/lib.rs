@@ -18,7 +18,6 @@
 
 mod account;
 pub mod client;
-mod deprecated;
 mod directory;
 pub mod error;
 pub mod event;
@@ -27,6 +26,7 @@ pub mod event;
 pub mod fuzzing;
 #[doc(hidden)]
 pub mod local_file;
+mod log_target;
 pub mod options;
 mod presence;
 pub mod profile;

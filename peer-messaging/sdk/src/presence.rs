@@ -21,12 +21,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::directory::watch::KeyWatch;
 use crate::error::ClientError;
+use crate::log_target::LOG;
 use crate::presence::heartbeat::{HeartbeatTask, PresenceContext};
 use crate::presence::port_mapping::{PortMapper, PortMapping};
 use crate::presence::reachability::{Reachability, is_behind_router};
 use crate::presence::relays::{Outlook, PassKeeper};
-
-const LOG: &str = "telegraph_client::presence";
 
 /// Lease and announced address of one messenger.
 ///

@@ -6,8 +6,6 @@ use crate::model::event::Event;
 use crate::store::outbox::Origin;
 use crate::store::peer::PinResult;
 
-const LOG: &str = "peer_messaging::context";
-
 impl MessengerContext {
     /// Pins the key of a user, unless the name is pinned already. A pin needs no confirmation, and
     /// an answer that the directory refuses does not disturb it.
@@ -75,7 +73,7 @@ impl MessengerContext {
             }
             PinResult::KeyChanged { is_new_key: true, .. } => {
                 tracing::warn!(
-                    target: LOG, %username,
+                    %username,
                     "the server reports a new key; the saved one stays, so check this user's key \
                      with `telegraph verify`"
                 );

@@ -5,8 +5,6 @@ use crate::delivery::error::DeliveryError;
 use crate::model::directory::{Contact, DirectoryError};
 use crate::store::peer::Peer;
 
-const LOG: &str = "peer_messaging::delivery::session";
-
 /// Asks the directory. Stores nothing, and so is cancel safe.
 pub(super) async fn ask(context: &MessengerContext, peer: Peer) -> Result<Contact, LookupError> {
     match &peer.username {
@@ -27,7 +25,7 @@ pub(super) async fn learn(
             context.set_gone(peer, true).await?;
         }
         Err(error) => {
-            tracing::debug!(target: LOG, peer = peer.number, %error, "failed to look up a peer");
+            tracing::debug!(peer = peer.number, %error, "failed to look up a peer");
         }
     }
     *peer = context.store.read_now(|view| view.peer(peer.number))?;

@@ -29,8 +29,6 @@ use crate::store::inbox::{InboxLimits, UsedSequence};
 use crate::store::peer::Peer;
 use crate::transfer::upload::{self, Chunks};
 
-const LOG: &str = "peer_messaging::peer_server";
-
 /// Reason given if a message cannot be accepted now. It is the same for all senders, so that it
 /// reveals nothing.
 const BUSY_DETAIL: &str = "the recipient cannot accept more messages from you now; retry later";
@@ -378,7 +376,7 @@ fn check_order(checked: &[Result<Checked, Refusal>]) -> Result<(), Status> {
 /// Returns the status for a failure of our store, which has reported the error itself. The sender
 /// keeps its messages, and does not learn the reason.
 fn store_failure(error: &StoreError) -> Status {
-    tracing::debug!(target: LOG, %error, "refused a peer's request: the message store failed");
+    tracing::debug!(%error, "refused a peer's request: the message store failed");
     unavailable_status()
 }
 

@@ -12,8 +12,6 @@ use crate::delivery::Delivery;
 use crate::model::message::DeliveryStage;
 use crate::store::error::StoreError;
 
-const LOG: &str = "peer_messaging::timers";
-
 const TICK: Duration = Duration::from_secs(1);
 /// Time between two ticks from which the machine counts as having slept, in milliseconds.
 const SLEEP_MS: u64 = 15_000;
@@ -72,7 +70,7 @@ async fn remove_old(context: &MessengerContext, retains: bool) {
         outcome = outcome.and(context.store.apply_retention(context.time().earliest()).await);
     }
     if let Err(error) = outcome {
-        tracing::debug!(target: LOG, %error, "failed to remove old messages; will retry");
+        tracing::debug!(%error, "failed to remove old messages; will retry");
     }
 }
 

@@ -21,8 +21,6 @@ use crate::model::reach::{Obstacle, Path};
 use crate::transport::monitored_stream::{Liveness, MonitoredStream};
 use crate::transport::tls::{ALPN, Identity, is_wrong_key};
 
-const LOG: &str = "peer_messaging::delivery::session";
-
 /// Time that a peer's addresses have before a relay is asked: a handshake across a continent.
 pub(crate) const HEAD_START: Duration = Duration::from_millis(300);
 /// Interval at which unchanged addresses are tried again while a circuit is in use.
@@ -116,7 +114,7 @@ pub(crate) async fn dial_any(
             Ok(stream) => return Ok((stream, *address)),
             Err(error) => last = error,
         }
-        tracing::debug!(target: LOG, %address, error = %last, "failed to connect to a peer");
+        tracing::debug!(%address, error = %last, "failed to connect to a peer");
     }
     Err(last)
 }
@@ -130,7 +128,7 @@ pub(crate) async fn call(
     timeout: Duration,
 ) -> Result<TlsStream<Circuit>, Obstacle> {
     let circuit = Box::pin(relays.call(&pinned.account_id())).await.map_err(|error| {
-        tracing::debug!(target: LOG, %error, "failed to connect to a peer through a relay");
+        tracing::debug!(%error, "failed to connect to a peer through a relay");
         match error {
             RelayError::Away => Obstacle::NotAtRelay,
             RelayError::Unreachable(_) | RelayError::WrongKey => Obstacle::RelayDown,

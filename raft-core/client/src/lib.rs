@@ -91,7 +91,6 @@ mod caller;
 mod client;
 mod config;
 mod connection;
-mod deprecated;
 mod error;
 mod form;
 pub mod query;
@@ -103,8 +102,6 @@ mod typed;
 
 pub use client::{Client, Session};
 pub use config::ClientConfig;
-#[doc(hidden)]
-pub use deprecated::*;
 pub use error::ConnectError;
 pub use raft_core_rpc::packer::Packer;
 pub use raft_core_rpc::tls::TlsError;

@@ -24,7 +24,6 @@
 mod cache;
 mod candidate;
 mod datagram;
-mod deprecated;
 mod discovery;
 mod dns;
 mod error;
@@ -39,8 +38,6 @@ mod system;
 
 pub use candidate::{Candidate, Source};
 pub use datagram::DiscoveryReply;
-#[doc(hidden)]
-pub use deprecated::*;
 pub use discovery::{Discovery, Stages};
 pub use dns::DnsAlias;
 pub use error::DiscoveryError;

@@ -109,8 +109,7 @@ async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Re
         Command::Dump(dump) => inspect::dump(application, dump).await?,
         Command::Common(command) => {
             let mut of = particulars::of(program, application.backup_content());
-            of.warn_of_backup =
-                |text| tracing::warn!(target: "raft_core_host::cli::data", "{text}");
+            of.warn_of_backup = |text| tracing::warn!("{text}");
             let load = |trial| inspect::load(application, trial);
             return Box::pin(command.run(&of, &load)).await;
         }

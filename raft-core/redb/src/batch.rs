@@ -13,9 +13,6 @@ use crate::machine::RedbMachine;
 use crate::strict;
 use crate::types::check_version;
 
-/// Target of log lines, as in earlier releases.
-const TARGET: &str = "raft_core_redb::store";
-
 /// Commands that are applied, and not yet committed.
 pub(crate) struct Batch {
     pub(crate) view: View,
@@ -74,7 +71,6 @@ fn apply_one<M: RedbMachine>(
         Ok(command) => tables.apply(command, &Context::new(position, time_unix_ms, version)),
         Err(error) => {
             tracing::warn!(
-                target: TARGET,
                 %position,
                 version,
                 %error,
@@ -88,7 +84,7 @@ fn apply_one<M: RedbMachine>(
     // After an error of the disk, the command may have gone another way than on other members.
     if let Some(why) = refusal.filter(|_| view.transaction.failure.get().is_none()) {
         tracing::warn!(
-            target: TARGET, %position, why,
+            %position, why,
             "refused a command: failed to store a row, so nothing changed. Correct the row's type \
              as `why` says, raise VERSION and propose it again. Keep refusing such commands of the \
              old version, or a replay of the log would apply them; see \"Your types\" in \
@@ -100,7 +96,6 @@ fn apply_one<M: RedbMachine>(
     }
     let reply = reply.inspect_err(|error| {
         tracing::error!(
-            target: TARGET,
             %position,
             %error,
             "failed to apply a command, so this node stops; keep its data, correct the cause and \

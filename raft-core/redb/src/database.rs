@@ -43,7 +43,6 @@ pub(crate) fn open_database(
             _ => return Err(error),
         }
         tracing::error!(
-            target: "raft_core_redb::file",
             path = %path.display(), %error,
             "the database file is unreadable; renaming it to *.damaged and rebuilding the tables \
              from the snapshot and the log. Check the disk if this recurs"

@@ -20,7 +20,6 @@
 //! It neither finds the leader nor connects to it, and it links no consensus engine.
 
 pub mod certificate;
-mod deprecated;
 pub mod keepalive;
 pub mod packer;
 pub mod propose;

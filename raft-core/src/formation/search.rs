@@ -2,9 +2,6 @@
 
 use raft_core_discovery::{Candidate, Discovery, Source};
 
-/// Log target under which these lines were released.
-const LOG: &str = "raft_core::formation::joiner";
-
 /// Waits for the lookups that a round has left without an answer. Returns `true` if there were any.
 pub(super) async fn await_names(discovery: &Discovery) -> bool {
     let mut names = discovery.static_list.clone();
@@ -27,6 +24,6 @@ pub(super) async fn candidates(discovery: &Discovery, sweep: bool) -> Vec<String
         found.extend(more);
     }
     let swept = found.iter().filter(|c| c.source == Source::Sweep).count();
-    tracing::trace!(target: LOG, swept, "searched");
+    tracing::trace!(swept, "searched");
     found.into_iter().map(|candidate| candidate.address).collect()
 }

@@ -64,7 +64,6 @@ impl Node {
         {
             let _in_node = self.running.span.enter();
             tracing::info!(
-                target: "raft_core::node",
                 %error,
                 "failed to transfer leadership at shutdown; an election will follow"
             );

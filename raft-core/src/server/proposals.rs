@@ -7,15 +7,13 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use futures_util::stream::{self, Stream, StreamExt as _};
 use prost::Message as _;
-use raft_core_rpc::propose::Patience;
 use raft_core_rpc::propose_stream::{MESSAGE_BYTES, MESSAGE_COMMANDS, WINDOW};
 use raft_core_rpc::reply::write_reply;
 use raft_core_types::error::ProposeError;
 use raft_core_types::member::NodeId;
 use raft_core_types::stop_reason::StopReason;
 use telegraph_proto::raft::{
-    NotLeader, ProposeReply, ProposeRequest, ProposeStreamReply, ProposeStreamRequest,
-    TaggedCommand, TaggedReply,
+    NotLeader, ProposeReply, ProposeStreamReply, ProposeStreamRequest, TaggedCommand, TaggedReply,
 };
 use tokio::time::{Instant, sleep_until};
 use tonic::{Status, Streaming};
@@ -90,19 +88,6 @@ impl Service {
             let replies = proposals.next().await?;
             Some((replies, proposals))
         })))
-    }
-
-    /// Answers a call with a single command.
-    pub(crate) async fn answer_propose(
-        &self,
-        at: Remote,
-        request: ProposeRequest,
-    ) -> Result<ProposeReply, Status> {
-        let ProposeRequest { caller, command, deadline_ms } = request;
-        self.admit(Rpc::Propose, at, caller.as_ref()).await?;
-        let command = command.ok_or_else(|| Status::invalid_argument("the command is missing"))?;
-        let patience = Patience::until(Instant::now() + requested_timeout(deadline_ms));
-        Ok(write(&self.proposer, self.proposer.propose(command, None, patience).await))
     }
 
     pub(crate) fn not_leader(&self, leader: Option<NodeId>) -> NotLeader {

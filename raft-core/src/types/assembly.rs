@@ -104,6 +104,11 @@ mod tests {
     }
 
     #[test]
+    fn a_long_replace_after_needs_no_other_setting() {
+        Assembly { replace_after: Duration::from_secs(3600), ..sound() }.check(31).unwrap();
+    }
+
+    #[test]
     fn each_setting_out_of_bounds_is_named() {
         sound().check(31).unwrap();
         type Spoil = fn(&mut Assembly);

@@ -155,3 +155,31 @@ async fn each_of_many_independent_writers_waits_for_one_round_trip() {
     let times = join_all(writers).await;
     assert!(times.iter().all(|time| *time < round_trip * 7 / 5), "{times:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn short_election_timeouts_get_three_heartbeats() {
+    simulate_on_this_thread();
+    let millis = Duration::from_millis;
+    let default = Config::default().heartbeat_interval;
+    for (heartbeat, min, max) in
+        [(default, 120, 150), (millis(500), 1000, 1002), (millis(5), 10, 11)]
+    {
+        let plan = Cluster::of(3).log(LogKind::Simulated).configure(move |_, config| {
+            config.heartbeat_interval = heartbeat;
+            config.election_timeout_min = millis(min);
+            config.election_timeout_max = millis(max);
+            config.quorum_loss_probe_interval = millis(2 * max);
+        });
+        let ledgers = Ledgers::default();
+        let cluster = plan.prepare(move |id, _| ledgers.open(id));
+        start(&cluster, &[], Duration::ZERO).await;
+        cluster.agree().await;
+
+        let leader = cluster.leader().await;
+        for _ in 0..50 {
+            sleep(millis(max / 11)).await;
+            let silence = cluster.node(leader).silence(leader % 3 + 1).unwrap();
+            assert!(silence <= millis(max / 3 + 2), "{silence:?} with a timeout of {max} ms");
+        }
+    }
+}

@@ -156,7 +156,7 @@ async fn unread() -> (TypedCluster<Sum>, NodeId) {
 
 /// Writes a few commands 4 ms apart, and returns the position of the last.
 async fn spaced_writes(leader: &Node) -> Position {
-    let command = Bytes::from(raft_core::codec::encode(&1_u8).unwrap());
+    let command = Bytes::from(raft_core::command::codec::encode(&1_u8).unwrap());
     let mut last = Position::default();
     for _ in 0..5 {
         sleep(Duration::from_millis(4)).await;

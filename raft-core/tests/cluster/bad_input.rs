@@ -39,7 +39,7 @@ struct Row {
     message: fn(&World) -> Vec<u8>,
 }
 
-const ROWS: [Row; 13] = [
+const ROWS: [Row; 12] = [
     Row { rpc: "Hello", for_guests: true, message: |world| world.hello().encode_to_vec() },
     Row { rpc: "Vote", for_guests: false, message: |world| world.vote().encode_to_vec() },
     Row { rpc: "PreVote", for_guests: false, message: |world| world.vote().encode_to_vec() },
@@ -64,7 +64,6 @@ const ROWS: [Row; 13] = [
         for_guests: true,
         message: |world| world.propose_stream().encode_to_vec(),
     },
-    Row { rpc: "Propose", for_guests: true, message: |world| world.propose().encode_to_vec() },
     Row { rpc: "ReadIndex", for_guests: true, message: |world| world.read_index().encode_to_vec() },
     Row { rpc: "Query", for_guests: true, message: |world| world.query().encode_to_vec() },
     Row { rpc: "Promise", for_guests: false, message: |world| world.promise().encode_to_vec() },
@@ -153,11 +152,6 @@ impl World {
     fn propose_stream(&self) -> proto::ProposeStreamRequest {
         let tagged = proto::TaggedCommand { tag: 1, command: self.command(), ..Default::default() };
         proto::ProposeStreamRequest { caller: self.caller.clone(), commands: vec![tagged] }
-    }
-
-    fn propose(&self) -> proto::ProposeRequest {
-        let (caller, command) = (self.caller.clone(), self.command());
-        proto::ProposeRequest { caller, command, deadline_ms: 0 }
     }
 
     fn read_index(&self) -> proto::ReadIndexRequest {

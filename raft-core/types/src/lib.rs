@@ -24,7 +24,6 @@ pub mod answer;
 pub mod applied;
 pub mod codec;
 pub mod command;
-mod deprecated;
 pub mod error;
 #[doc(hidden)]
 pub mod flaws;

@@ -1,12 +1,12 @@
 //! Tests of accounts, from registration to deletion.
 
-use telegraph_client::client::Client;
-use telegraph_client::error::ClientError;
-use telegraph_client::event::ClientEvent;
-use telegraph_client::managers::error::ManagerError;
 use telegraph_proto::admin::InviteRequest;
 use telegraph_proto::rest::Secret;
 use telegraph_proto::statement::sealed_keys_hash;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::event::ClientEvent;
+use telegraph_sdk::managers::error::ManagerError;
 
 use crate::harness::{PASSWORD, Site, anywhere, name, password};
 
@@ -95,12 +95,12 @@ async fn a_taken_name_leaves_the_profile_free_for_another() {
 #[tokio::test(flavor = "multi_thread")]
 async fn who_was_refused_without_an_invitation_registers_with_one() {
     let mut site = Site::new();
-    site.config().registration = telegraph_manager::RegistrationPolicy::Invite;
+    site.config().registration = telegraph_service::RegistrationPolicy::Invite;
     let (manager, client) = (site.manager().await, site.client("alice"));
     let refused = client.register(&name("alice"), &password(PASSWORD)).await.unwrap_err();
     assert!(refused.to_string().contains("by invitation"), "{refused}");
     manager.wait_until_ready().await;
-    let mut operator = telegraph_manager::admin::connect(&site.data_dir(1)).await.unwrap();
+    let mut operator = telegraph_service::admin::connect(&site.data_dir(1)).await.unwrap();
     let request = InviteRequest { lifetime_ms: 3_600_000, reason: String::new() };
     let code = Secret(operator.invite(request).await.unwrap().into_inner().code);
     client.register_invited(&name("alice"), &password(PASSWORD), Some(code)).await.unwrap();

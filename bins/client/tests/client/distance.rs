@@ -4,9 +4,9 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use telegraph_client::client::Client;
-use telegraph_client::options::Options;
-use telegraph_client::session::SessionState;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::options::Options;
+use telegraph_sdk::session::SessionState;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};

@@ -6,10 +6,10 @@ use image::{ImageFormat, RgbImage};
 use peer_messaging::Messenger;
 use peer_messaging::file::TransferState;
 use serde_json::{Value, json};
-use telegraph_client::client::Client;
-use telegraph_client::options::Options;
 use telegraph_interface::commands::files::automatic::fetch_pictures;
 use telegraph_interface::perform;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::options::Options;
 use telegraph_test_support::Terminal;
 
 use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, password};

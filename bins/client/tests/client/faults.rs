@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use telegraph_client::messaging::MessageId;
+use telegraph_sdk::messaging::MessageId;
 use telegraph_test_support::comes_true;
 
 use crate::harness::{Site, TIMEOUT};

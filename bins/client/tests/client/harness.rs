@@ -5,14 +5,14 @@ use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use telegraph_client::client::Client;
-use telegraph_client::options::Options;
-use telegraph_client::password::Password;
-use telegraph_client::trust::Trust;
-use telegraph_manager::{Manager, ManagerConfig};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::Peer;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::options::Options;
+use telegraph_sdk::password::Password;
+use telegraph_sdk::trust::Trust;
 use telegraph_service::testing::{Plan, files_below};
+use telegraph_service::{Manager, ManagerConfig};
 
 /// Timeout that is longer than any operation takes, even on a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
@@ -83,7 +83,7 @@ impl Site {
 
     /// Returns the fingerprint of the authority's certificate.
     pub(crate) fn fingerprint(&self) -> String {
-        telegraph_manager::certs::fingerprint(self.authority.ca_pem()).unwrap()
+        telegraph_service::certs::fingerprint(self.authority.ca_pem()).unwrap()
     }
 
     /// Writes the authority's certificate to a file for programs, and returns its path.

@@ -7,9 +7,9 @@ mod restores;
 
 use peer_messaging::conversation::Conversation;
 use peer_messaging::{DeliveryStage, MessageId, RecoveryCode};
-use telegraph_manager::Manager;
 use telegraph_proto::account::AccountId;
 use telegraph_sdk::{Client, ClientError};
+use telegraph_service::Manager;
 use telegraph_service::testing::renew_roster;
 use telegraph_test_support::until_within;
 

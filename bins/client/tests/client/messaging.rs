@@ -4,10 +4,10 @@ use std::net::TcpListener;
 use std::time::Instant;
 
 use peer_messaging::{DeliveryStage, Direction, Message, MessageId};
-use telegraph_client::client::Client;
-use telegraph_client::error::ClientError;
-use telegraph_client::event::ClientEvent;
-use telegraph_client::options::Options;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::event::ClientEvent;
+use telegraph_sdk::options::Options;
 
 use crate::harness::{Site, TIMEOUT, anywhere, contains, name};
 

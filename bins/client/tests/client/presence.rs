@@ -5,12 +5,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use telegraph_client::client::Client;
-use telegraph_client::event::ClientEvent;
-use telegraph_client::managers::error::ManagerError;
-use telegraph_client::options::Options;
-use telegraph_client::session::SessionState;
-use telegraph_manager::Manager;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::event::ClientEvent;
+use telegraph_sdk::managers::error::ManagerError;
+use telegraph_sdk::options::Options;
+use telegraph_sdk::session::SessionState;
+use telegraph_service::Manager;
 use telegraph_test_support::{assert_one_passes, this_test_program, until, wrapped};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::timeout;

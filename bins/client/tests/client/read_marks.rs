@@ -7,8 +7,8 @@ use std::process::{ChildStdout, Command, Stdio};
 
 use futures_util::future::join_all;
 use serde_json::Value;
-use telegraph_client::client::Client;
-use telegraph_client::messaging::{DeliveryStage, Direction, MessageId};
+use telegraph_sdk::client::Client;
+use telegraph_sdk::messaging::{DeliveryStage, Direction, MessageId};
 use telegraph_service::testing::Child;
 
 use crate::harness::{Site, TIMEOUT, anywhere, name};

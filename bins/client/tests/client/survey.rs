@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use telegraph_interface::view::online::Online;
-use telegraph_manager::Manager;
 use telegraph_proto::rest::HeartbeatRequest;
+use telegraph_service::Manager;
 use telegraph_service::testing::Population;
 use tokio::sync::watch;
 use tokio::time::timeout;

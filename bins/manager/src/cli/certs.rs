@@ -5,7 +5,6 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use raft_core_ops::cli::confirmation::IgnoredYes;
 use raft_core_ops::commands::certs::{print_recipients, renew, rotate};
 use telegraph_service::certs::{self, Files};
 use telegraph_service::operator::roster::signer::check_rotation;
@@ -37,8 +36,6 @@ pub(crate) enum CertsCommand {
     Rotate {
         #[command(flatten)]
         files: FilesArgs,
-        #[command(flatten)]
-        _yes: IgnoredYes,
     },
     /// Print the SHA-256 fingerprint of a CA certificate.
     Fingerprint {

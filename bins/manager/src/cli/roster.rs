@@ -8,7 +8,6 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use raft_core_disk::text;
-use raft_core_ops::cli::confirmation::IgnoredYes;
 use serde_json::json;
 use telegraph_proto::roster::{Roster, fingerprints};
 use telegraph_service::operator::roster::draft::{Draft, describe};
@@ -35,8 +34,6 @@ pub(crate) enum UpgradeCommand {
         /// Maximum time to wait. Once begun, the managers go on by themselves.
         #[arg(long, value_name = "TIME", default_value = "30m")]
         timeout: DurationFlag,
-        #[command(flatten)]
-        _yes: IgnoredYes,
     },
 }
 

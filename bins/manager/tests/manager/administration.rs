@@ -1,9 +1,9 @@
 //! Accounts and invitations through the owner's socket, and the audit log.
 
 use serde_json::{Value, json};
-use telegraph_manager::admin;
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{ChangeAccountRequest, DescribeAccountRequest, ListAccountsRequest};
+use telegraph_service::admin;
 use telegraph_test_support::until;
 
 use crate::harness::{LONG, TestEnvironment, alone, leader};

@@ -1,9 +1,9 @@
 //! Table of invalid requests that are specific to each route.
 
 use serde_json::{Value, json};
-use telegraph_manager::{Access, ProblemKind, Route};
 use telegraph_proto::identity::SignedStatement;
 use telegraph_proto::rest::Base64;
+use telegraph_service::{Access, ProblemKind, Route};
 
 use crate::harness::TestManager;
 use crate::key_log::signed;

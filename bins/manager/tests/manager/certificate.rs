@@ -7,7 +7,7 @@ use std::time::Duration;
 use raft_core::Tls;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
-use telegraph_manager::certs::{Files, SERVER_NAME};
+use telegraph_service::certs::{Files, SERVER_NAME};
 use telegraph_service::testing::tls;
 use telegraph_test_support::until;
 use tokio::net::TcpStream;

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::json;
-use telegraph_manager::{Manager, ManagerConfig, ManagerError};
+use telegraph_service::{Manager, ManagerConfig, ManagerError};
 use telegraph_test_support::{clean_command, until};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};

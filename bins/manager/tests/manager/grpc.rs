@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use prost::Message;
 use prost_types::FileDescriptorSet;
-use telegraph_manager::certs::{SERVER_NAME, generate_authority};
 use telegraph_proto::admin::change_request::Change;
 use telegraph_proto::admin::{Caller, ChangeRequest, DescribeManagerRequest};
 use telegraph_proto::identity::{RenewReply, RenewRequest, Renewal};
+use telegraph_service::certs::{SERVER_NAME, generate_authority};
 use telegraph_service::testing::tls;
 
 use crate::harness::{TestEnvironment, TestManager, client, leader, shut_down};

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use identity_store::{Command, IdentityStore};
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
 use sha2::{Digest, Sha256};
-use telegraph_manager::ManagerConfig;
 use telegraph_proto::account::{AccountId, DeviceId};
+use telegraph_service::ManagerConfig;
 use telegraph_service::testing::{run, shown, text, wait_until};
 
 use crate::harness::{STEP_TIMEOUT, TestEnvironment, TestManager};

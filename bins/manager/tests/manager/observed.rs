@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 use serde_json::Value;
-use telegraph_manager::certs::SERVER_NAME;
-use telegraph_manager::{BackupSchedule, LoginLimit, ManagerConfig, routes, unix_ms};
+use telegraph_service::certs::SERVER_NAME;
 use telegraph_service::testing::tls;
+use telegraph_service::{BackupSchedule, LoginLimit, ManagerConfig, routes, unix_ms};
 use telegraph_test_support::until;
 
 use crate::cases::{TestUsers, good_body, path_of};

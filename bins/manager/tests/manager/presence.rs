@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use telegraph_manager::ManagerConfig;
+use telegraph_service::ManagerConfig;
 use telegraph_test_support::until;
 
 use crate::harness::{LONG, TestEnvironment, TestManager, alone_with, leader, shut_down};

@@ -13,9 +13,9 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use raft_core_net::Limits;
 use rustls::pki_types::ServerName;
 use serde_json::{Value, json};
-use telegraph_manager::certs::SERVER_NAME;
-use telegraph_manager::{LoginLimit, ManagerConfig};
+use telegraph_service::certs::SERVER_NAME;
 use telegraph_service::testing::tls;
+use telegraph_service::{LoginLimit, ManagerConfig};
 use telegraph_test_support::until;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpSocket, TcpStream};
@@ -219,7 +219,7 @@ async fn neither_names_nor_passwords_are_tried_at_speed_and_others_do_not_notice
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_registers_where_registration_is_closed() {
     let (_environment, server) =
-        alone_with(|config| config.registration = telegraph_manager::RegistrationPolicy::Closed)
+        alone_with(|config| config.registration = telegraph_service::RegistrationPolicy::Closed)
             .await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     let refused = server.send_request("POST", "/register", None, Some(alice.register_body())).await;

@@ -1,8 +1,8 @@
 //! Every route with every kind of invalid input, and valid requests to a single manager.
 
 use serde_json::json;
-use telegraph_manager::{Access, ProblemKind, Route, routes};
 use telegraph_relay::{Relay, RelayConfig, RelayKey};
+use telegraph_service::{Access, ProblemKind, Route, routes};
 
 use crate::cases::{Case, TestUsers, good_body, path_of, specific_cases};
 use crate::harness::{

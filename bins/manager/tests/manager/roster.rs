@@ -3,12 +3,12 @@
 
 use ed25519_dalek::{Signer as _, SigningKey};
 use serde_json::json;
-use telegraph_manager::certs::generate_authority;
 use telegraph_proto::account::AccountId;
 use telegraph_proto::identity::{RosterBody, RosterEntry};
 use telegraph_proto::key_log::{Checkpoint, Head, entry};
 use telegraph_proto::rest::Base64;
 use telegraph_proto::roster::Roster;
+use telegraph_service::certs::generate_authority;
 
 use crate::harness::alone;
 

@@ -14,9 +14,8 @@ use serde::Serialize;
 use tonic::Status;
 
 use crate::clock;
+use crate::log_target::LOG;
 use crate::telemetry::AUDIT_TARGET;
-
-const LOG: &str = "telegraph_manager::admin::audit_log";
 
 /// An administrative act, and the process that asked for it.
 #[derive(Debug, Clone, Serialize)]

@@ -17,8 +17,7 @@ use crate::api::error::ApiError;
 use crate::api::passwords::Password;
 use crate::api::{Api, check_jump, unexpected};
 use crate::config::RegistrationPolicy;
-
-const LOG: &str = "telegraph_manager::api::accounts";
+use crate::log_target::LOG;
 
 /// Data of a registration.
 #[derive(Debug)]

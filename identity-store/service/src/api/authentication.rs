@@ -7,8 +7,7 @@ use crate::api::Api;
 use crate::api::error::ApiError;
 use crate::api::token::{PresentedToken, TokenHash};
 use crate::clock;
-
-const LOG: &str = "telegraph_manager::api::authentication";
+use crate::log_target::LOG;
 
 /// Owner of a live session.
 #[derive(Debug, Clone)]

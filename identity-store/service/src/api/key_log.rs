@@ -13,8 +13,7 @@ use tokio::time::sleep;
 use crate::api::Api;
 use crate::api::error::ApiError;
 use crate::limits::limiter::LoginLimit;
-
-const LOG: &str = "telegraph_manager::api::key_log";
+use crate::log_target::LOG;
 
 /// Large pages for one network: 8 MiB at once, and then 2 MiB a second.
 pub(crate) const PAGE_LIMIT: LoginLimit =

@@ -17,8 +17,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::unix_ms;
-
-const LOG: &str = "telegraph_manager::api::notary";
+use crate::log_target::LOG;
 
 /// Shortest time between two signatures, each of which may need a sync.
 const PAUSE: Duration = Duration::from_millis(250);

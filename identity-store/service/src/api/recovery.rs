@@ -16,8 +16,7 @@ use crate::api::Api;
 use crate::api::accounts::{Registration, admits};
 use crate::api::error::ApiError;
 use crate::api::passwords::{Password, PasswordCheck};
-
-const LOG: &str = "telegraph_manager::api::recovery";
+use crate::log_target::LOG;
 
 /// Data of a recovery.
 #[derive(Debug)]

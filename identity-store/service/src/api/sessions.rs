@@ -15,8 +15,7 @@ use crate::api::passwords::Password;
 use crate::api::resumption::resumed_id;
 use crate::api::token::{self, PresentedToken, RandomnessError};
 use crate::api::{Api, unexpected};
-
-const LOG: &str = "telegraph_manager::api::sessions";
+use crate::log_target::LOG;
 
 /// Time for which a heartbeat waits for the extension of its session. A command that is on its way
 /// to a far leader takes effect all the same, and else the next heartbeat repeats it.

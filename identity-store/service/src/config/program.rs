@@ -2,6 +2,8 @@
 
 use raft_core_ops::program::Program;
 
+use crate::log_target::LOG;
+
 pub(crate) const PROGRAM: Program = Program {
     name: "telegraph-manager",
     command: "telegraph-manager",
@@ -9,7 +11,7 @@ pub(crate) const PROGRAM: Program = Program {
     authority: "Telegraph cluster authority",
     on_failed_rollback: |path, error| {
         tracing::warn!(
-            target: "telegraph_manager::certs::writing",
+            target: LOG,
             path = %path.display(), %error,
             "failed to roll back a certificate update: only this file was replaced; check that the \
              certificate and key files still match"

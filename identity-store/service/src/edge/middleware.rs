@@ -19,8 +19,7 @@ use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::state::Edge;
 use crate::edge::{routes, shortage};
-
-const LOG: &str = "telegraph_manager::edge::middleware";
+use crate::log_target::LOG;
 
 /// Header with the request id, in requests and responses.
 const REQUEST_ID: &str = "x-request-id";

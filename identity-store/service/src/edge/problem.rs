@@ -7,8 +7,7 @@ use telegraph_proto::rest::{EndReason, Problem};
 
 use crate::api::error::ApiError;
 use crate::edge::language::Language;
-
-const LOG: &str = "telegraph_manager::edge::problem";
+use crate::log_target::LOG;
 
 macro_rules! kinds {
     ($(

@@ -5,9 +5,8 @@ use std::convert::Infallible;
 use raft_core::{Event, Node};
 use tokio::sync::broadcast::error::RecvError;
 
+use crate::log_target::LOG;
 use crate::telemetry::troubleshooting;
-
-const LOG: &str = "telegraph_manager::cli::serve";
 
 /// Logs advice for events that need an operator, and calls `on_failure` when a failed node begins
 /// to stop. `listed` are the managers of the configured list.

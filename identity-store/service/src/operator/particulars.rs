@@ -27,7 +27,6 @@ pub const MANAGER: Particulars = Particulars {
     clock_consequence: "It ends the sessions and invitations, and erases the deleted accounts, \
         whose time runs out within the gap. It also rules out a rollback to a release before \
         0.1.1.",
-    clock_needs_yes: true,
     after_new_voters: Some("`roster renew`, so that clients count the present voters"),
     after_restore: Some(
         "When all vote, compare their keys and run `roster renew --force` (in Swarm `renew_roster \

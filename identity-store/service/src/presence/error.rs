@@ -6,11 +6,10 @@ use identity_store::StoreError;
 use raft_core::metric::TaskErrors;
 use tokio::time::Instant;
 
+use crate::log_target::LOG;
 use crate::presence::forward;
 
 const TASK: &str = "presence";
-
-const LOG: &str = "telegraph_manager::presence::error";
 
 /// Error of a round that did not complete. The next round tries again.
 #[derive(Debug, thiserror::Error)]

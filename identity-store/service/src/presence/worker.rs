@@ -13,13 +13,12 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
+use crate::log_target::LOG;
 use crate::presence::error::{FailureReporter, PresenceError};
 use crate::presence::forward;
 use crate::presence::handle::{MAX_RENEWALS, PresenceHandle};
 use crate::presence::inbox::PresenceUpdate;
 use crate::presence::leader::Leader;
-
-const LOG: &str = "telegraph_manager::presence::worker";
 
 /// Presence worker of one manager.
 #[derive(Clone, Debug)]

@@ -10,11 +10,10 @@ use tonic::service::Routes;
 use crate::admin::accounts::{Admin, Administration};
 use crate::config::ManagerConfig;
 use crate::edge::state::Edge;
+use crate::log_target::LOG;
 use crate::storage::compaction::Compactor;
 use crate::storage::data_dir::KEY_LOG_HEAD;
 use crate::storage::verification;
-
-const LOG: &str = "telegraph_manager::server";
 
 /// Starts verification and compaction of the view, and the socket for the owner. Returns the
 /// services of that socket, which keep the admin service connected with this manager.

@@ -18,11 +18,10 @@ use crate::api::passwords::PasswordHasher;
 use crate::config::exposure::Exposure;
 use crate::config::program::PROGRAM;
 use crate::config::{ConfigError, ManagerConfig};
+use crate::log_target::LOG;
 use crate::server::error::ManagerError;
 use crate::server::hooks::HOOKS;
 use crate::storage::data_dir;
-
-const LOG: &str = "telegraph_manager::server::start";
 
 /// Longest time without a command, which also removes expired sessions and deleted accounts.
 const TICK_INTERVAL: Duration = Duration::from_secs(10 * 60);

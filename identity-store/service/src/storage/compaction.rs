@@ -15,9 +15,8 @@ use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use crate::log_target::LOG;
 use crate::telemetry::metrics::Metrics;
-
-const LOG: &str = "telegraph_manager::compaction";
 
 /// Size of the files, as a multiple of the live data, from which a compaction is worth it.
 const WORTHWHILE_FACTOR: u64 = 4;

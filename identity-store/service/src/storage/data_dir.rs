@@ -16,7 +16,7 @@ use raft_core::offline::rejoin;
 pub use raft_core_ops::backup::request::note_backup;
 pub(crate) use raft_core_ops::backup::request::noted_backup;
 
-const LOG: &str = "telegraph_manager::data_dir";
+use crate::log_target::LOG;
 
 pub(crate) const VIEW: &str = "view";
 pub(crate) const KEY_LOG_HEAD: &str = "key-log.head";

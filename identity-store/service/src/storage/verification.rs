@@ -6,6 +6,8 @@ use identity_store::{IdentityReader, StoreError};
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
+use crate::log_target::LOG;
+
 /// Verifies the view, and then waits for `stop`. Fails if the view is damaged.
 pub(crate) async fn run(
     reader: IdentityReader,
@@ -14,7 +16,7 @@ pub(crate) async fn run(
     let stopping = stop.clone();
     match spawn_blocking(move || reader.verify(|| !stopping.is_cancelled())).await? {
         Ok(true) => {
-            tracing::info!(target: "telegraph_manager::server", "verified the account database")
+            tracing::info!(target: LOG, "verified the account database")
         }
         // The node has stopped, and reports its own reason.
         Ok(false) | Err(StoreError::Closed) => {}

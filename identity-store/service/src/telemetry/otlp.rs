@@ -29,8 +29,7 @@ use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::registry::LookupSpan;
 
 use crate::clock;
-
-const LOG: &str = "telegraph_manager::telemetry::otlp";
+use crate::log_target::LOG;
 
 /// Time between two exports of the metrics.
 const INTERVAL: Duration = Duration::from_secs(15);

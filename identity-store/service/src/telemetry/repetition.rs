@@ -12,7 +12,8 @@ use tracing_subscriber::layer::{Context, Layer};
 
 use crate::limits::limiter::{Limiter, LoginLimit};
 
-const LOG: &str = "telegraph_manager::telemetry::repetition";
+/// Target of the notice that a line is limited. That notice has a limit of its own.
+const NOTICE_TARGET: &str = "telegraph_manager::repetition";
 
 /// Target of the lines about administrative acts, which are never left out.
 pub(crate) const AUDIT_TARGET: &str = "telegraph_manager::audit";
@@ -42,7 +43,8 @@ impl RepetitionLimit {
 impl<S: Subscriber> Layer<S> for RepetitionLimit {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
         let origin = event.metadata();
-        if *origin.level() > Level::INFO || [AUDIT_TARGET, LOG].contains(&origin.target()) {
+        if *origin.level() > Level::INFO || [AUDIT_TARGET, NOTICE_TARGET].contains(&origin.target())
+        {
             return true;
         }
         let (mut key, now) = ((origin.callsite(), String::new()), Instant::now());
@@ -57,7 +59,7 @@ impl<S: Subscriber> Layer<S> for RepetitionLimit {
         SUPPRESSED.one();
         if self.warnings.take(&key.0, now).is_ok() {
             tracing::warn!(
-                target: LOG, line = key.1,
+                target: NOTICE_TARGET, line = key.1,
                 "a log line repeats; limiting it to once a minute. This notice needs no action"
             );
         }
@@ -70,6 +72,7 @@ mod tests {
     use tracing_subscriber::layer::SubscriberExt as _;
 
     use super::*;
+    use crate::log_target::LOG;
 
     #[test]
     fn a_line_is_not_written_a_thousand_times_but_audits_and_details_are() {
@@ -78,7 +81,8 @@ mod tests {
         let logs = tracing_subscriber::registry().with(lines).with(RepetitionLimit::new());
         tracing::subscriber::with_default(logs, || {
             for number in 0..1000 {
-                tracing::error!(number, "{}", if number < 999 { "usual" } else { "rare" });
+                let message = if number < 999 { "usual" } else { "rare" };
+                tracing::error!(target: LOG, number, "{message}");
                 tracing::debug!("detail");
                 tracing::info!(target: AUDIT_TARGET, "an act");
             }

@@ -16,10 +16,9 @@ use telegraph_sdk::local_file::{self, failed};
 use telegraph_sdk::password::Password;
 use telegraph_sdk::unix_ms;
 
+use crate::log_target::LOG;
 use crate::memory;
 use crate::response::command_error::failure;
-
-const LOG: &str = "telegraph_client::archive::container";
 
 const VERSION: u32 = 1;
 /// Binary logarithm of the cost of scrypt: 256 MiB, and 1 GiB at most in what is read. The library

@@ -33,13 +33,12 @@ use zeroize::Zeroizing;
 
 use crate::commands::status::Subscribed;
 use crate::commands::{Request, Response, perform};
+use crate::log_target::LOG;
 use crate::response::command_error::CommandError;
 use crate::socket::lines::{MAX_REQUEST_BYTES, MAX_RESPONSE_BYTES, write_line};
 use crate::socket::subscription::{self, EventRow};
 use crate::socket::viewer;
 use crate::text::language::phrase;
-
-const LOG: &str = "telegraph_client::control";
 
 /// Maximum number of commands served at a time. Further ones wait in the socket's own queue.
 const MAX_CONNECTIONS: usize = 32;

@@ -26,10 +26,10 @@ use crate::app::{Remote, Stage};
 use crate::browsers::Browsers;
 use crate::browsers::record::{Browser, PushKeys, Subscription};
 use crate::failure::{Failure, Outcome};
+use crate::log_target::LOG;
 use crate::push::encryption::encrypt;
 use crate::push::request::{self, LONGEST_PAUSE, PushError};
 use crate::push::signer::Signer;
-use crate::server::LOG;
 use crate::visitor::Visitor;
 
 /// Minimum time between two requests for a browser, so that a flood of messages is none of pushes.

@@ -2,8 +2,9 @@
 
 use telegraph_proto::rest::{Cluster, LoggedIn, LoginRequest, OwnAccount, Secret};
 
-use crate::account::{Account, LOG, SaveError};
+use crate::account::{Account, SaveError};
 use crate::directory::managers::owner::SessionOwner;
+use crate::log_target::LOG;
 
 impl Account {
     /// Returns the request that opens a session of this device, without an address.

@@ -18,13 +18,12 @@ use crate::client::presence::disconnect;
 use crate::client::registration::registration;
 use crate::client::{Client, State};
 use crate::directory::managers::error::ManagerError;
+use crate::log_target::LOG;
 
 use crate::error::ClientError;
 use crate::profile::PASSWORD_CHANGE;
 use crate::profile::settings::parse_cluster_id;
 use crate::profile::vault::{Key, Vault, VaultError};
-
-const LOG: &str = "telegraph_client::client::enrol";
 
 /// Maximum length of a device's name in the managers' list, in bytes.
 const MAX_DEVICE_NAME: usize = 64;

@@ -14,9 +14,8 @@ use crate::client::derived_keys::derive_keys;
 use crate::client::enrol::{Enrolled, profile_username};
 use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
+use crate::log_target::LOG;
 use crate::profile::vault;
-
-const LOG: &str = "telegraph_client::client::recovery";
 
 /// File of an unfinished recovery: random bytes that lead from the old code to the new one.
 const SALT: &str = "recovery-salt";

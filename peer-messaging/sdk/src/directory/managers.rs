@@ -40,9 +40,8 @@ use crate::directory::managers::owner::{Refusal, SessionOwner};
 use crate::directory::managers::race::{Finish, Race};
 use crate::directory::managers::search::Search;
 use crate::event::ClientEvent;
+use crate::log_target::LOG;
 use crate::trust::{Trust, TrustError};
-
-const LOG: &str = "telegraph_client::managers";
 
 /// Time for a manager that has to write: it may wait for a leader, and checking a password takes a
 /// while.

@@ -7,9 +7,6 @@ use telegraph_proto::identity::{AddressBody, RegisterBody, SignedStatement, Stat
 use telegraph_proto::rest;
 use telegraph_proto::statement::{self, StatementError};
 
-#[doc(hidden)]
-pub use crate::deprecated::person::*;
-
 /// Maximum number of addresses tried for a user.
 const MAX_ADDRESSES: usize = 8;
 

@@ -22,11 +22,10 @@ use crate::directory::managers::error::ManagerError;
 use crate::directory::managers::pulse::{MAX_INTERVAL, MAX_WATCHED};
 use crate::error::{ClientError, chain};
 use crate::event::{ClientEvent, EventSender};
+use crate::log_target::LOG;
 use crate::presence::port_mapping::PortMapper;
 use crate::presence::restores::RestoreWatch;
 use crate::presence::second_program::SecondProgram;
-
-const LOG: &str = "telegraph_client::presence::heartbeat";
 
 /// Interval until the next heartbeat after one that reached no manager, or for which no address
 /// could be signed.

@@ -13,11 +13,10 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::account::unix_ms;
+use crate::log_target::LOG;
 use crate::presence::address::own_ip_towards;
 use crate::presence::port_mapping::router::{Lease, Route, Routers};
 use crate::system;
-
-const LOG: &str = "telegraph_client::presence::port_mapping";
 
 /// Pause after a router has granted nothing. It may be restarted or set up meanwhile.
 const RETRY_MS: u64 = 60_000;

@@ -4,7 +4,6 @@ use std::io::{Write as _, stderr};
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use raft_core_ops::cli::confirmation::IgnoredYes;
 use raft_core_ops::cli::output::{line, table};
 
 use crate::tokens;
@@ -34,8 +33,6 @@ pub(super) enum TokenCommand {
         /// Keep its newest token.
         #[arg(long)]
         older: bool,
-        #[command(flatten)]
-        _yes: IgnoredYes,
         #[command(flatten)]
         file: TokenFile,
     },

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use raft_core_ops::certs::Files;
-use raft_core_ops::cli::confirmation::IgnoredYes;
 use raft_core_ops::commands::certs::{print_recipients, renew, rotate};
 use raft_core_ops::program::Program;
 
@@ -18,8 +17,6 @@ pub(crate) enum CertsCommand {
     Rotate {
         #[command(flatten)]
         files: Directory,
-        #[command(flatten)]
-        _yes: IgnoredYes,
     },
 }
 

@@ -13,9 +13,6 @@ use tonic::Status;
 
 use crate::embedded::particulars::MACHINE_FILES;
 
-/// Target of log lines, as in earlier releases.
-const TARGET: &str = "raft_core_host::server";
-
 /// Target of the lines about an operator's acts.
 pub(crate) const ADMIN_TARGET: &str = "raft_core_host::admin";
 
@@ -28,7 +25,6 @@ pub(super) const HOOKS: Hooks =
 fn set_aside(data_dir: &Path) -> Result<(), OfflineError> {
     let kept = rejoin::set_aside(data_dir, &MACHINE_FILES)?;
     tracing::warn!(
-        target: TARGET,
         kept = %kept.display(),
         "this node was replaced, and joins again without its old data; no action is \
          needed, and the field `kept` names the directory with the old files"
@@ -49,14 +45,13 @@ fn record(act: &Act, _: &Path, outcome: &str) -> Result<(), Status> {
 }
 
 fn log_end(task: &str, error: &str) {
-    tracing::error!(target: TARGET, task, error, "a background task has ended; restart the node");
+    tracing::error!(task, error, "a background task has ended; restart the node");
 }
 
 fn log(event: Event<'_>) {
     match event {
         Event::Backup(notice) => log_backup(notice),
         Event::CertificateFailed(error) => tracing::error!(
-            target: TARGET,
             %error,
             "failed to renew the HTTPS certificate; still using the old one, so check the TLS \
              files"
@@ -64,7 +59,6 @@ fn log(event: Event<'_>) {
         // The program ends with that error.
         Event::Refused(_) => {}
         Event::TasksOutlastStop => tracing::warn!(
-            target: TARGET,
             "stopping the node although a task or an operator's command has not ended"
         ),
     }
@@ -73,19 +67,17 @@ fn log(event: Event<'_>) {
 fn log_backup(notice: Notice<'_>) {
     match notice {
         Notice::TaskFailed { task, error } => {
-            tracing::error!(target: TARGET, task, error, "backups have a problem; see `status`");
+            tracing::error!(task, error, "backups have a problem; see `status`");
         }
         Notice::Made { path, last } => {
-            tracing::info!(target: TARGET, ?path, %last, "made a backup")
+            tracing::info!(?path, %last, "made a backup")
         }
         Notice::NoImage { why } => tracing::warn!(
-            target: TARGET,
             why,
             "this backup has the last snapshot and the log, which a restore applies again"
         ),
         Notice::Failed { directory, error } => {
             tracing::error!(
-                target: TARGET,
                 ?directory,
                 error,
                 "failed to make a backup; retrying every minute. If this repeats, check the \
@@ -93,13 +85,11 @@ fn log_backup(notice: Notice<'_>) {
             );
         }
         Notice::UploadFailed { url, error } => tracing::error!(
-            target: TARGET,
             ?url,
             error,
             "uploads of backups fail, and are retried. Check the store and the AWS variables"
         ),
         Notice::Ignored { path, why } => tracing::warn!(
-            target: TARGET,
             ?path,
             why,
             "the backup schedule neither counts nor deletes this file. If it is of another \

@@ -50,7 +50,6 @@ fn log_rate(wanted: KeyFlags) {
     let allowed = format!("the flags allow {} new idempotency keys a second", rate(wanted));
     if rate(wanted) < rate(LEAST) {
         tracing::warn!(
-            target: "raft_core_host::key_limits",
             keys,
             ttl_seconds,
             "{allowed}, fewer than the {} without them; {REMEDY}",
@@ -58,7 +57,6 @@ fn log_rate(wanted: KeyFlags) {
         );
     } else {
         tracing::info!(
-            target: "raft_core_host::key_limits",
             keys,
             ttl_seconds,
             "{allowed}, which is --idempotency-keys divided by --idempotency-ttl"
@@ -87,7 +85,6 @@ async fn watch_room(replica: &Replica) {
         *next = Instant::now() + WARNING_PAUSE;
         let in_force = replica.key_limits().unwrap_or(LEAST);
         tracing::warn!(
-            target: "raft_core_host::key_limits",
             keys = in_force.keys,
             ttl_seconds = in_force.ttl_seconds,
             keys_per_second = rate(in_force),
@@ -119,11 +116,7 @@ async fn insist(replica: &Replica, wanted: KeyFlags) {
     while let Err(error) = Box::pin(attempt(replica, wanted)).await {
         let error = error.to_string();
         if errors.fail("key-limits", format!("they are not set yet: {error}")) {
-            tracing::warn!(
-                target: "raft_core_host::key_limits",
-                error,
-                "the limits of idempotency keys are not set yet; retrying"
-            );
+            tracing::warn!(error, "the limits of idempotency keys are not set yet; retrying");
         }
         sleep(pause).await;
         pause = TIMEOUT.min(pause * 2);

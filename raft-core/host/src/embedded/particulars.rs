@@ -25,7 +25,6 @@ pub(crate) fn program(name: &'static str) -> Program {
         authority: "raft-core cluster authority",
         on_failed_rollback: |path, error| {
             tracing::warn!(
-                target: "raft_core_host::host",
                 path = %path.display(),
                 %error,
                 "failed to roll a file back after a failed certificate update; check that the \
@@ -52,7 +51,6 @@ pub(crate) fn of(program: Program, content: ReadContent) -> Particulars {
         audit_log: None,
         clock_consequence: "All leases and timers that would have expired meanwhile expire at \
             once. So do idempotency keys from before `upgrade finish`.",
-        clock_needs_yes: false,
         after_new_voters: None,
         after_restore: None,
     }

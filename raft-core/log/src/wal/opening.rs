@@ -15,8 +15,6 @@ use crate::wal::spares::Spares;
 use crate::wal::state::WalState;
 use crate::wal::writer::Writer;
 
-const LOG: &str = "raft_core_log::wal";
-
 /// Name of the file that is locked while the log is open.
 pub(crate) const LOCK_NAME: &str = "wal.lock";
 
@@ -39,7 +37,6 @@ pub(super) fn prepare(
         let TornTail { file, offset, bytes } = torn;
         let file = file.display();
         tracing::warn!(
-            target: LOG,
             %file,
             offset,
             bytes,
@@ -50,7 +47,6 @@ pub(super) fn prepare(
     if report.zeros > 0 {
         let (dir, bytes) = (dir.display(), report.zeros);
         tracing::info!(
-            target: LOG,
             %dir,
             bytes,
             "truncated zero padding of the log after an unclean shutdown"

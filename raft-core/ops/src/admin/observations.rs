@@ -86,7 +86,7 @@ fn timers(node: &Node) -> Option<Check> {
 fn log_time(node: &Node, Program { command, noun, .. }: Program) -> Option<Check> {
     let time = node.log_time().filter(|it| it.gap_ms.unsigned_abs() > NOTABLE_GAP_MS)?;
     let (side, remedy) = match time.gap_ms > 0 {
-        true => ("behind", format!("run `{command} accept-clock`")),
+        true => ("behind", format!("run `{command} accept-clock --yes`")),
         false => ("ahead of", "lifetimes are right too, and only stored dates are ahead".into()),
     };
     let now = utc(time.now_unix_ms).to_rfc3339_opts(SecondsFormat::Millis, true);

@@ -1,7 +1,7 @@
 //! Asks a person before a step that cannot be undone.
 //!
 //! A script inherits the terminal from which it was started, and would hang at a question. So a
-//! command that was released without one never gains one.
+//! command that was released without one requires `--yes` instead.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -28,14 +28,6 @@ impl Confirmation {
         anyhow::ensure!(agrees, "nothing was done");
         Ok(())
     }
-}
-
-/// The flag `--yes` of a command that asks nothing. Scripts for 0.1.2 pass it.
-#[derive(Clone, Copy, Debug, Args)]
-pub struct IgnoredYes {
-    /// Has no effect, because this command asks no question.
-    #[arg(long)]
-    yes: bool,
 }
 
 /// Returns `true` if a person can see a question and answer it.

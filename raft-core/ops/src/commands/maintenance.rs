@@ -34,7 +34,7 @@ pub(super) async fn accept_clock(
     target: &impl Target,
 ) -> anyhow::Result<ExitCode> {
     anyhow::ensure!(
-        is_confirmed || !of.clock_needs_yes,
+        is_confirmed,
         "nothing was done: `accept-clock` moves log time forward to the clocks, and cannot be \
          undone. {} If the clocks are right, repeat the command with --yes",
         of.clock_consequence

@@ -12,7 +12,6 @@ use telegraph_proto::admin::{ChangeReply, ChangeRequest, Replacement};
 
 use crate::admin::departure::obstacle_to_restart;
 use crate::admin::overview::spare;
-use crate::cli::confirmation::IgnoredYes;
 use crate::cli::duration;
 use crate::cli::output::{
     change_as_json, line, print_change, print_members, readiness_code, result,
@@ -38,8 +37,6 @@ pub enum MemberCommand<T: Target> {
         new: String,
         #[command(flatten)]
         how: ChangeArgs<T>,
-        #[command(flatten)]
-        _yes: IgnoredYes,
     },
     /// Remove a member. It stops, and can return only with an empty data directory.
     Remove {
@@ -47,8 +44,6 @@ pub enum MemberCommand<T: Target> {
         member: String,
         #[command(flatten)]
         how: ChangeArgs<T>,
-        #[command(flatten)]
-        _yes: IgnoredYes,
     },
     /// Exit with 0 if the quorum can spare these members, and with 3 if not: all at once if they
     /// are a minority, and otherwise each in turn. One or two voters pass when all are ready.

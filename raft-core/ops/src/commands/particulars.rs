@@ -22,8 +22,6 @@ pub struct Particulars {
     pub audit_log: Option<AuditLog>,
     /// Sentences about what the service loses when log time jumps.
     pub clock_consequence: &'static str,
-    /// Whether `accept-clock` refuses to run without `--yes`.
-    pub clock_needs_yes: bool,
     /// The operator's next step after the voters have changed.
     pub after_new_voters: Option<&'static str>,
     /// The operator's last step after a restore or recovery.

@@ -18,7 +18,7 @@ use crate::backup::restore::{HoldGuard, RivalGuard, give_to_owner, running_other
 use crate::backup::rewind::Rewound;
 use crate::backup::shelf::doubt;
 use crate::backup::source::IdentityFlag;
-use crate::cli::confirmation::{Confirmation, IgnoredYes};
+use crate::cli::confirmation::Confirmation;
 use crate::cli::output::{line, warning};
 use crate::commands::particulars::{Destination, NewNode, Particulars};
 
@@ -31,8 +31,6 @@ pub struct RestoreArgs<D: Destination> {
     identity: IdentityFlag,
     #[command(flatten)]
     moment: MomentFlags,
-    #[command(flatten)]
-    _yes: IgnoredYes,
     #[command(flatten)]
     rivals: RivalGuard,
     #[command(flatten)]

@@ -96,7 +96,6 @@ const RULES: &[Rule] = &[
         not_itself: "axum reqwest serde_json",
         not_at_all: "openraft sled redb",
     },
-    Rule { name: "base2histogram", uses: "", not_itself: "", not_at_all: "openraft tokio" },
     Rule {
         name: "raft-core",
         uses: "telegraph-proto raft-core-discovery raft-core-disk raft-core-log raft-core-metrics \
@@ -476,25 +475,6 @@ fn shipped_programs_have_no_test_features() {
     };
     assert_eq!(test_features(&packages), [""; 0]);
     assert!(test_features(" --workspace").contains(&"planted-bugs"));
-}
-
-#[test]
-fn the_former_folder_of_a_library_can_be_used_beside_its_present_one() {
-    let (root, project) = (crate::root(), tempfile::tempdir().unwrap());
-    let mut manifest = String::from("package.name = 'user'\nlib.path = 'lib.rs'\n[dependencies]\n");
-    for name in ["client", "input", "web"] {
-        manifest += &format!("telegraph-{name}.path = {:?}\n", root.join("bins").join(name));
-    }
-    let patch = root.join("raft-core/base2histogram");
-    manifest += &format!("[patch.crates-io]\nbase2histogram.path = {patch:?}\n");
-    fs::write(project.path().join("Cargo.toml"), manifest).unwrap();
-    fs::copy(root.join("Cargo.lock"), project.path().join("Cargo.lock")).unwrap();
-    let tree = cargo(project.path(), "tree --offline --depth 2");
-    assert!(
-        tree.contains("peer-messaging/input)") && tree.contains("peer-messaging/web)"),
-        "{tree}"
-    );
-    assert!(root.join("bins/web/assets/icon.svg").is_file());
 }
 
 /// Cargo does not cap the lints of a path dependency, and a newer compiler may find more.

@@ -64,13 +64,6 @@ fn each_list_includes_the_one_before_whatever_has_passed() {
 }
 
 #[test]
-fn the_options_of_earlier_releases_are_accepted() {
-    let repository = Repository::new();
-    repository.expect("GATE_BUDGET=0 gate --due", 0, "quick");
-    assert!(repository.expect("gate --list", 0, "").ends_with(" full\n"));
-}
-
-#[test]
 fn stages_run_alone_or_from_one_on() {
     let repository = Repository::new();
     assert!(repository.expect("gate short", 0, "short").contains("passed in "));

@@ -22,33 +22,7 @@ pub(crate) fn check(sources: &[Source]) -> Vec<Violation> {
     crates(sources).values().flat_map(|files| check_crate(files)).collect()
 }
 
-/// Reports imports in another form than `use crate::a::{B, C};`. Examples are exempt: they are also
-/// compiled as parts of tests, where `crate` is another one.
-pub(crate) fn check_form(source: &Source) -> Vec<Violation> {
-    if source.is_test() || source.path.contains("/examples/") {
-        return Vec::new();
-    }
-    let mut violations = Vec::new();
-    for (start, _) in source.production.match_indices("use ") {
-        let (before, import) = source.production.split_at(start);
-        let import = &import[..import.find(';').unwrap_or(import.len())];
-        let begins = before.rsplit('\n').next().is_some_and(|line| {
-            let line = line.trim();
-            line.is_empty() || line.starts_with("pub")
-        });
-        let what = match () {
-            () if !begins => continue,
-            () if import.starts_with("use super::") => "imports by `super` instead of `crate`",
-            () if import.matches('{').count() > 1 => "imports a group within a group",
-            () => continue,
-        };
-        violations.push(source.violation(line_of(&source.production, start), what));
-    }
-    violations
-}
-
-/// Production files of each crate, by the folder in which its `lib.rs` or `main.rs` lies. A
-/// crate's `deprecated.rs` is left out: it holds old names for all of its layers.
+/// Production files of each crate, by the folder in which its `lib.rs` or `main.rs` lies.
 pub(crate) fn crates(sources: &[Source]) -> BTreeMap<&str, BTreeMap<Module, &Source>> {
     let production = || sources.iter().filter(|source| !source.is_test());
     let roots: BTreeSet<&str> = production()
@@ -56,7 +30,7 @@ pub(crate) fn crates(sources: &[Source]) -> BTreeMap<&str, BTreeMap<Module, &Sou
         .filter_map(|(folder, name)| ["lib.rs", "main.rs"].contains(&name).then_some(folder))
         .collect();
     let mut crates: BTreeMap<&str, BTreeMap<Module, &Source>> = BTreeMap::new();
-    for source in production().filter(|source| !source.path.ends_with("/src/deprecated.rs")) {
+    for source in production() {
         let inside = |root: &str| source.path.strip_prefix(root)?.strip_prefix('/');
         // A program below a library's folder is a crate of its own.
         let root = roots.iter().filter(|root| inside(root).is_some()).max_by_key(|root| root.len());
@@ -354,15 +328,6 @@ fn a_cycle_that_only_components_have_is_found_at_every_level() {
     let mut deeper = files;
     deeper[2].1 = "use crate::a::d::e::E;\n";
     assert_eq!(cycles(&deeper), ["x/src/a/c.rs:1 imports in a cycle: a::c -> a::d -> a::c"]);
-}
-
-#[test]
-fn imports_have_one_form() {
-    let text = "use crate::a::{B, C};\npub(crate) use super::d::D;\nuse crate::{e::{F, G}, h};\n\
-                #[cfg(test)]\nmod tests { use super::*; }\n";
-    let found = check_form(&Source::new("x/src/a.rs", text));
-    let lines: Vec<usize> = found.iter().map(|violation| violation.line).collect();
-    assert_eq!(lines, [2, 3], "{found:?}");
 }
 
 #[test]

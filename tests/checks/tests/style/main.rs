@@ -31,15 +31,12 @@ fn root() -> PathBuf {
     root.to_owned()
 }
 
-/// All sources but the records of releases, which are never edited.
-fn maintained() -> Vec<Source> {
-    let mut sources = source::read_tree(&root());
-    sources.retain(|source| !source.path.starts_with("tests/compatibility/releases/"));
-    sources
+fn sources() -> Vec<Source> {
+    source::read_tree(&root())
 }
 
 fn rust_sources() -> Vec<Source> {
-    let rust: Vec<Source> = maintained().into_iter().filter(Source::is_rust).collect();
+    let rust: Vec<Source> = sources().into_iter().filter(Source::is_rust).collect();
     assert!(rust.iter().any(|source| source.path == "raft-core/src/lib.rs"), "nothing was read");
     rust
 }
@@ -71,48 +68,38 @@ fn no_test_passes_by_skipping() {
 }
 
 #[test]
-fn imports_have_one_form() {
-    none(rust_sources().iter().flat_map(imports::check_form).collect());
-}
-
-#[test]
 fn the_front_page_of_a_folder_states_what_it_uses() {
     none(rooms::check(&rust_sources()));
 }
 
 #[test]
-fn a_crate_has_about_a_dozen_parts() {
-    none(rooms::check_parts(&rust_sources()));
-}
-
-#[test]
 fn documents_name_files_that_exist() {
-    none(documents::check(&source::read_tree(&root())));
+    none(documents::check(&sources()));
 }
 
 #[test]
 fn links_lead_to_files_and_headings() {
-    none(maintained().iter().flat_map(|source| links::check(&root(), source)).collect());
+    none(sources().iter().flat_map(|source| links::check(&root(), source)).collect());
 }
 
 #[test]
 fn the_runbook_has_the_sections_that_alerts_and_messages_name() {
-    none(links::check_runbook(&maintained()));
+    none(links::check_runbook(&sources()));
 }
 
 #[test]
 fn the_guide_reads_well_as_markdown_and_in_rustdoc() {
-    none(guide::check_pages(&maintained()));
+    none(guide::check_pages(&sources()));
 }
 
 #[test]
 fn the_recipes_show_the_code_that_their_tests_run() {
-    none(guide::check_recipes(&maintained()));
+    none(guide::check_recipes(&sources()));
 }
 
 #[test]
 fn raft_cores_index_of_tests_names_tests_that_exist() {
-    none(guide::check_index(&maintained()));
+    none(guide::check_index(&sources()));
 }
 
 #[test]

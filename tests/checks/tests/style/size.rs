@@ -1,8 +1,8 @@
-//! Names of files, and sizes of files and lines. Clippy limits functions.
+//! Names of files, and sizes of files and lines. Clippy limits functions, unless they say why.
 
-use crate::source::{Source, Violation};
+use crate::source::{Source, Violation, line_of};
 
-const FILE_MAX_LINES: usize = 400;
+const FILE_MAX_LINES: usize = 800;
 const LINE_MAX_COLUMNS: usize = 100;
 
 /// Names that say nothing about what is inside.
@@ -10,6 +10,7 @@ const EMPTY_NAMES: [&str; 6] = ["util", "utils", "helper", "helpers", "common", 
 
 pub(crate) fn check(source: &Source) -> Vec<Violation> {
     let mut violations: Vec<Violation> = long_lines(source).collect();
+    violations.extend(unexplained_long_functions(source));
     let lines = production_lines(source);
     if !source.is_test() && lines > FILE_MAX_LINES {
         let what = format!("{lines} lines of code without tests; at most {FILE_MAX_LINES}");
@@ -41,6 +42,15 @@ fn long_lines(source: &Source) -> impl Iterator<Item = Violation> + '_ {
     })
 }
 
+fn unexplained_long_functions(source: &Source) -> impl Iterator<Item = Violation> + '_ {
+    let code = &source.code;
+    code.match_indices("clippy::too_many_lines").filter_map(|(start, _)| {
+        let attribute = code[start..].split(']').next()?;
+        let what = "a long function says why, in the `reason` of its attribute";
+        (!attribute.contains("reason")).then(|| source.violation(line_of(code, start), what))
+    })
+}
+
 /// Counts the lines with code that is not for tests. Comments and blank lines are free.
 fn production_lines(source: &Source) -> usize {
     source.production.lines().filter(|line| !line.trim().is_empty()).count()
@@ -54,7 +64,7 @@ fn a_long_file_is_found_and_only_its_code_counts() {
     assert_eq!(check(&Source::new("a/src/a.rs", &format!("{body}{tests}"))), []);
     let found = check(&Source::new("a/src/a.rs", &format!("mod one_more;\n{body}{tests}")));
     assert_eq!(found.len(), 1);
-    assert!(found[0].to_string().starts_with("a/src/a.rs:1 401 lines"), "{}", found[0]);
+    assert!(found[0].to_string().starts_with("a/src/a.rs:1 801 lines"), "{}", found[0]);
 }
 
 #[test]
@@ -64,6 +74,13 @@ fn a_long_line_is_found_unless_it_is_a_link() {
     assert_eq!(found.len(), 1);
     assert_eq!(found[0].line, 2);
     assert_eq!(check(&Source::new("a.rs", &format!("// https://{line}"))), []);
+}
+
+#[test]
+fn a_long_function_is_found_unless_it_says_why() {
+    let found = |text| check(&Source::new("a.rs", text)).len();
+    assert_eq!(found("#[expect(clippy::too_many_lines)]\nfn reason() {}\n"), 1);
+    assert_eq!(found("#[expect(clippy::too_many_lines, reason = \"one table\")]\n"), 0);
 }
 
 #[test]

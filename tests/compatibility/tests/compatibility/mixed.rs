@@ -170,9 +170,7 @@ fn managers_are_upgraded_and_rolled_back_one_by_one_under_load() {
         let (_store, view) =
             IdentityStore::open(&site.system.data(1).join("view"), [0; 16]).unwrap();
         assert_eq!(view.usernames(None, accounts.len() + 1).unwrap().len(), accounts.len());
-        if Old.has_key_log() {
-            assert_eq!(view.key_log(0, 0).unwrap().unwrap().size, accounts.len() as u64);
-        }
+        assert_eq!(view.key_log(0, 0).unwrap().unwrap().size, accounts.len() as u64);
     });
 }
 
@@ -287,17 +285,10 @@ fn under_load(site: &Site, prefix: &str, work: impl FnOnce() -> Vec<String>) -> 
 
 /// Makes a manager the leader, and waits until all follow it.
 fn lead(site: &Site, leader: usize) {
-    let mut transient = UNSETTLED.to_vec();
-    // These releases lack `--max-round-trip`. On a busy machine, their short timeouts can let
-    // another manager win the election that a transfer begins.
-    if !Old.has_key_log() {
-        transient.push("could not take over in time");
-    }
-
     let (name, data) = (leader.to_string(), site.system.data(leader));
     wait_until(&format!("manager {leader} leads"), PATIENCE, || {
         let transfer = ["transfer", &name, "--data-dir", text(&data)];
-        let done = retry_command(&transient, || New.run("telegraph-manager", &transfer));
+        let done = retry_command(&UNSETTLED, || New.run("telegraph-manager", &transfer));
         assert!(done.status.success(), "{}", shown(&done));
         (1..=3).all(|number| site.rest(number, "/cluster", "", None)["content"]["leader"] == leader)
     });

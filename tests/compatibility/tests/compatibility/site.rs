@@ -60,11 +60,7 @@ impl Site {
 
     /// Returns a manager that is not started yet.
     pub(crate) fn manager(&self, number: usize, of: Programs, settings: &[[&str; 2]]) -> Process {
-        let mut dropped: Vec<&str> = settings.iter().map(|[flag, _]| *flag).collect();
-        dropped.extend(of.is_first_release().then_some("--attempts-per-network"));
-        if !of.has_key_log() {
-            dropped.push("--max-round-trip");
-        }
+        let dropped: Vec<&str> = settings.iter().map(|[flag, _]| *flag).collect();
         let mut arguments = self.system.manager_arguments(number);
         arguments.retain(|it| it.split_once('=').is_none_or(|(flag, _)| !dropped.contains(&flag)));
         arguments.extend(settings.iter().map(|setting| setting.join("=")));

@@ -24,10 +24,10 @@ use std::fs;
 use identity_store::IdentityStore;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use telegraph_client::profile::Profile;
 use telegraph_proto::account::Username;
 use telegraph_proto::key_log::entry;
 use telegraph_proto::rest::Base64;
+use telegraph_sdk::profile::Profile;
 use telegraph_service::testing::{PATIENCE, Process, eventually, shown, wait_until};
 
 use crate::site::Site;

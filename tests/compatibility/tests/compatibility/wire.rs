@@ -1,4 +1,4 @@
-//! The protobuf contracts contain those of every release.
+//! The protobuf contracts contain those of the last release, which `add-release.sh` records.
 //!
 //! Names count as well as numbers, because generated code and the paths of calls are made of them.
 
@@ -8,18 +8,28 @@ use prost::Message as _;
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto, FileDescriptorSet};
 
-use crate::api::records;
+const RELEASED: &[u8] = include_bytes!("../../descriptors.bin");
+
+/// The beginnings of the facts that are removed on purpose. No released program uses them, and no
+/// stored data has them. The list is emptied when the next release is recorded.
+const REMOVED: [&str; 3] = [
+    "rpc telegraph.raft.v1.RaftService/Propose(",
+    "message telegraph.raft.v1.ProposeRequest",
+    "field telegraph.raft.v1.ProposeRequest.",
+];
 
 /// Reserved numbers count singly, so that a range may grow. This bounds a range that ends at `max`.
 const RESERVED_MAX: usize = 1000;
 
 #[test]
-fn every_released_contract_is_part_of_the_present_one() {
-    let present = files(telegraph_proto::DESCRIPTORS);
-    for (release, record) in records("descriptors.bin") {
-        let lost = lost(&files(&record), &present);
-        assert!(lost.is_empty(), "{release} offered {lost:#?}");
+fn the_released_contracts_are_part_of_the_present_ones() {
+    let mut lost = lost(&files(RELEASED), &files(telegraph_proto::DESCRIPTORS));
+    for removed in REMOVED {
+        let before = lost.len();
+        lost.retain(|fact| !fact.starts_with(removed));
+        assert!(lost.len() < before, "{removed} is listed as removed, but is not");
     }
+    assert!(lost.is_empty(), "the last release offered {lost:#?}");
 }
 
 #[test]
@@ -64,7 +74,7 @@ fn additions_pass_wherever_they_stand() {
 
 /// Returns the facts that an edit takes from a released contract.
 fn lost_by(edit: fn(&mut FileDescriptorProto)) -> Vec<String> {
-    let released = files(include_bytes!("../../releases/9dc68c5/descriptors.bin"));
+    let released = files(RELEASED);
     let mut edited = released.clone();
     edit(edited.iter_mut().find(|file| file.package() == "telegraph.peer.v1").unwrap());
     lost(&released, &edited)

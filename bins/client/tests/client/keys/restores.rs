@@ -1,11 +1,11 @@
 //! People whose session, account, password or key is newer than the managers' backup.
 
 use raft_core::offline::restore::{Restore, restore};
-use telegraph_manager::{Manager, RegistrationPolicy};
 use telegraph_proto::admin::ChangeAccountRequest;
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_sdk::managers::error::LOST_BY_RESTORE;
 use telegraph_sdk::{Client, ClientError, ClientEvent};
+use telegraph_service::{Manager, RegistrationPolicy};
 use tokio::sync::broadcast::Receiver;
 
 use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, name, password};
@@ -99,7 +99,7 @@ async fn a_lost_login_comes_back_by_itself_and_a_lost_password_is_named_and_set_
 async fn a_lost_account_is_registered_again_under_the_rules_for_any_other() {
     let (mut site, mut manager) = Site::running().await;
     let (alice, dave) = (site.online("alice").await, registered(&site, "dave"));
-    let mut operator = telegraph_manager::admin::connect(&site.data_dir(1)).await.unwrap();
+    let mut operator = telegraph_service::admin::connect(&site.data_dir(1)).await.unwrap();
     let request = ChangeAccountRequest {
         account: "dave".into(),
         action: Action::Disable.into(),
@@ -190,7 +190,7 @@ async fn of_lost_logins_the_newest_wins_and_none_undoes_an_operators_revocation(
     newer.peers().await.unwrap();
     assert_eq!(older.peers().await.unwrap_err().exit_code(), 6);
 
-    let mut operator = telegraph_manager::admin::connect(&site.data_dir(1)).await.unwrap();
+    let mut operator = telegraph_service::admin::connect(&site.data_dir(1)).await.unwrap();
     let (account, action) = ("bob".into(), Action::EndSessions.into());
     operator
         .change_account(ChangeAccountRequest { account, action, reason: String::new() })

@@ -18,8 +18,6 @@ use crate::settings::flags::DiscoveryListen;
 use crate::settings::members::MemberFlag;
 use crate::settings::relays::KEY_FILE;
 
-const LOG: &str = "telegraph_manager::cli::dev";
-
 const ROSTER_PAUSE: Duration = Duration::from_secs(5);
 
 /// Directory of a development manager. Deleted with this value, unless the user chose it.
@@ -129,7 +127,7 @@ impl Drop for Development {
             && let Err(error) = std::fs::remove_dir_all(&self.directory)
         {
             tracing::warn!(
-                target: LOG, %error,
+                %error,
                 "failed to delete the temporary directory of --dev; it can be deleted by hand"
             );
         }
@@ -144,7 +142,7 @@ pub(super) async fn sign_roster(
     if let Some(authority) = development.and_then(|it| it.authority.as_ref()) {
         manager.wait_until_ready().await;
         while let Err(error) = Box::pin(manager.renew_roster(authority)).await {
-            tracing::debug!(target: LOG, %error, "failed to renew the roster; will retry");
+            tracing::debug!(%error, "failed to renew the roster; will retry");
             tokio::time::sleep(ROSTER_PAUSE).await;
         }
     }

@@ -6,8 +6,6 @@ use std::time::Duration;
 use sd_notify::NotifyState;
 use telegraph_service::Manager;
 
-const LOG: &str = "telegraph_manager::cli::systemd";
-
 /// Pause between two looks at the fence.
 const FENCE_PAUSE: Duration = Duration::from_secs(1);
 
@@ -37,7 +35,7 @@ pub(crate) fn report_stop() {
 fn notify(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {
         tracing::warn!(
-            target: LOG, %error,
+            %error,
             "failed to notify systemd of the manager's state; it may time out the service, so \
              check NOTIFY_SOCKET"
         );

@@ -18,9 +18,8 @@ use crate::directory::managers::body::{Body, SentFlag};
 use crate::directory::managers::connection::{Connection, with_proxy_note};
 use crate::directory::managers::distance::{Distance, MAX_ROUND_TRIP};
 use crate::directory::managers::error::{AttemptError, ManagerError, classify, end_reason};
+use crate::log_target::LOG;
 use crate::trust::SERVER_NAME;
-
-const LOG: &str = "telegraph_client::managers::endpoint";
 
 /// Time for a manager that only has to look something up.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(2);

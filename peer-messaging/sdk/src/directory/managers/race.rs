@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::directory::managers::endpoint::{Attempt, Call, Endpoint, HANDSHAKE_TIME};
 use crate::directory::managers::error::{AttemptError, ManagerError};
+use crate::log_target::LOG;
 
 /// Maximum number of attempts under way at one manager: an overdue one, and one on a new
 /// connection.
@@ -139,7 +140,7 @@ impl<'a, T: DeserializeOwned + Send + 'a> Race<'a, T> {
         self.is_unknown |= failed.may_have_happened();
         let (manager, error) = (endpoint.address.clone(), failed.into_inner());
         tracing::debug!(
-            target: "telegraph_client::managers",
+            target: LOG,
             manager,
             %error,
             "a request to one server failed; trying any others"

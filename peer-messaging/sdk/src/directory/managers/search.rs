@@ -4,7 +4,7 @@
 use raft_core_discovery::{Discovery, Stages};
 use tokio::sync::Mutex;
 
-const LOG: &str = "telegraph_client::managers::search";
+use crate::log_target::LOG;
 
 /// Search that starts again after its last stage: names may resolve to other addresses by then.
 pub(crate) struct Search {

@@ -1,14 +1,14 @@
-//! A hosted service returns to the release until its upgrade is finished.
+//! A hosted service returns to the release.
 
 use serde_json::json;
-use telegraph_service::testing::{eventually, shown, text};
+use telegraph_service::testing::{shown, text};
 
 use crate::site::programs::Programs::{self, New, Old};
 use crate::stored::host::{PROGRAM, Seats, add_token};
 
 #[test]
 #[ignore = "needs a release: mixed.sh"]
-fn a_host_is_rolled_back_until_its_upgrade_is_finished_and_keeps_its_keys() {
+fn a_host_is_rolled_back_and_keeps_its_keys() {
     let root = tempfile::tempdir().unwrap();
     let root = root.path();
     let data = root.join("data");
@@ -16,7 +16,6 @@ fn a_host_is_rolled_back_until_its_upgrade_is_finished_and_keeps_its_keys() {
     let operate = |programs: Programs, command: &[&str]| {
         let done = programs.run(PROGRAM, &[command, &["--data-dir", text(&data)]].concat());
         assert!(done.status.success(), "{}", shown(&done));
-        shown(&done)
     };
     // Repeats all earlier purchases, and adds one.
     let serve = |programs, buyers| {
@@ -32,21 +31,6 @@ fn a_host_is_rolled_back_until_its_upgrade_is_finished_and_keeps_its_keys() {
         operate(tool, &["backup", text(&root.join(buyers.to_string()))]);
     }
     drop(serve(Old, 5));
-    if Old.hashes_requests() {
-        // Its clusters begin with the present rules, so nothing ends the rollback.
-        assert!(serve(New, 6).process.terminate().success());
-        drop(serve(Old, 7));
-        return;
-    }
-
-    let mut seats = serve(New, 6);
-    assert!(operate(New, &["status"]).contains("upgrade finish"));
-    operate(New, &["upgrade", "finish"]);
-    assert!(seats.process.terminate().success());
-    for buyers in [7, 8] {
-        let mut old = Seats::start(root, Old);
-        assert!(!eventually("the release refuses the data", || old.process.ended()).success());
-        let _seats = serve(New, buyers);
-        operate(New, &["backup", "--snapshot", text(&root.join(buyers.to_string()))]);
-    }
+    assert!(serve(New, 6).process.terminate().success());
+    drop(serve(Old, 7));
 }

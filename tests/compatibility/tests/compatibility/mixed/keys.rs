@@ -4,7 +4,6 @@ use std::fs;
 
 use telegraph_proto::rest::Base64;
 use telegraph_proto::roster::Roster;
-use telegraph_service::testing::{shown, text};
 
 use crate::mixed::{lead, with_contacts};
 use crate::site::Site;
@@ -12,7 +11,7 @@ use crate::site::programs::Programs::{self, New, Old};
 
 #[test]
 #[ignore = "needs a release: mixed.sh"]
-fn managers_go_back_until_the_upgrade_is_finished_and_old_clients_go_on() {
+fn managers_go_back_and_old_clients_go_on() {
     with_contacts(Old, [Old, New], |site| {
         site.clients.insert("operator", New);
         site.save_code("carol register carol");
@@ -20,16 +19,14 @@ fn managers_go_back_until_the_upgrade_is_finished_and_old_clients_go_on() {
         fs::write(site.root.join("secret"), "another long secret 5c1e\n").unwrap();
         site.save_code("carol recover --code-file ~/carol.code --new-password-file ~/secret");
         site.play("gone register gone \n gone delete-account --yes");
-        for number in [3, 2] {
+        for number in [3, 2, 1] {
             replace(site, number, Old);
-            assert_unfinished(site);
         }
-        replace(site, 1, Old);
         site.play("dave register dave \n operator account list => carol");
         for number in [1, 2] {
             replace(site, number, New);
         }
-        assert_unfinished(site);
+        assert_eq!(site.rest(1, "/cluster", "", None)["content"]["key_log"], true);
         replace(site, 3, New);
         site.finish_upgrade();
         append_roster(site);
@@ -69,9 +66,6 @@ fn a_release_accepts_the_new_key_of_a_contact() {
         site.play("carol recover --new-key --code-file ~/carol.code --new-password-file ~/secret");
         fs::copy(site.root.join("secret"), site.system.password_file("carol")).unwrap();
         site.play("carol online \n alice send carol after --wait pending");
-        if !Old.has_key_log() {
-            site.play("alice conversations => \"new_account_id\":\" \n alice accept-key carol");
-        }
         site.play(
             r#"carol read alice => "text":"after"
             carol read alice => "text":"before"
@@ -88,18 +82,6 @@ fn replace(site: &mut Site, number: usize, with: Programs) {
     site.system.managers[number - 1].start();
     site.system.await_manager(number - 1);
     lead(site, number);
-}
-
-/// Checks that a manager without the key log holds the upgrade back. Later releases begin with it.
-fn assert_unfinished(site: &Site) {
-    if Old.has_key_log() {
-        return assert_eq!(site.rest(1, "/cluster", "", None)["content"]["key_log"], true);
-    }
-    let data = site.system.data(1);
-    let output = New.run("telegraph-manager", &["upgrade", "finish", "--data-dir", text(&data)]);
-    let said = shown(&output);
-    assert!(!output.status.success() && said.contains("not known to run this version"), "{said}");
-    assert_eq!(site.rest(1, "/cluster", "", None)["content"]["key_log"], false);
 }
 
 /// Makes a roster, and appends it to the `ca.pem` that all clients are given.

@@ -60,7 +60,6 @@ fn an_overloaded_leader_refuses_a_release_for_certain_and_keys_pass_in_both_dire
         for call in backlog {
             runtime.block_on(call).unwrap();
         }
-        // Each release has these words in its message for `Overloaded`.
         let is_overloaded = answer.contains("too many commands under way");
         (answer.starts_with("refused") && is_overloaded).then_some(())
     });
@@ -70,7 +69,7 @@ fn an_overloaded_leader_refuses_a_release_for_certain_and_keys_pass_in_both_dire
         |number: u64| read.as_str().unwrap().split([' ', ',']).any(|it| it == number.to_string());
     assert!(has(3) && (first..=first + 100).all(has) && !has(first + 500), "{read}");
 
-    // A leader of the release gives no signs of life, and answers keys as before.
+    // A leader of the release answers the same keys.
     let count = runtime.block_on(add(4)).unwrap();
     eventually("a leader of the release", || {
         let _ = runtime.block_on(own.node().transfer_leadership(Some(1)));

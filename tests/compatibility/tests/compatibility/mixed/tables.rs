@@ -24,7 +24,6 @@ use crate::stored::remote::{connect, tell_engine};
 #[test]
 #[ignore = "needs a release: mixed.sh"]
 fn a_service_on_redb_is_upgraded_one_by_one_under_load() {
-    assert!(Old.has_key_log(), "this release has no tables, so mixed.sh skips this test");
     let root = tempfile::tempdir().unwrap();
     let mut members = Members::prepare(root.path(), Kind::Tables, Old);
     members.start(NEVER);

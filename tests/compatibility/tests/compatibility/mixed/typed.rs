@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use raft_core::error::{AcceptClockError, KeyLimitsError};
 use raft_core::membership::Member;
 use raft_core::query::Queries;
 use raft_core::{Context, Node, NodeBuilder, ReadLevel, StateMachine};
@@ -50,7 +49,7 @@ fn each_release_leads_in_turn_and_all_members_have_all_writes() {
 
 #[test]
 #[ignore = "needs a release: mixed.sh"]
-fn key_limits_are_refused_only_beside_a_release_without_them() {
+fn key_limits_are_set_beside_a_release() {
     let root = tempfile::tempdir().unwrap();
     let (mut members, builder) = beside_a_release(root.path());
     let runtime = Runtime::new().unwrap();
@@ -58,12 +57,7 @@ fn key_limits_are_refused_only_beside_a_release_without_them() {
     members.ask("1 form");
     members.ask("1 add 1");
 
-    let set = runtime.block_on(own.node().set_key_limits(100, Duration::from_secs(60), PATIENCE));
-    match Old.has_key_log() {
-        true => set.unwrap(),
-        false => assert!(matches!(set, Err(KeyLimitsError::Outdated(1))), "{set:?}"),
-    }
-    // An outdated member would stop at the limits, had they been proposed.
+    runtime.block_on(own.node().set_key_limits(100, Duration::from_secs(60), PATIENCE)).unwrap();
     members.ask("2 add 2");
     assert_eq!(members.ask("1 read"), "numbers 1,2");
     runtime.block_on(own.shutdown()).unwrap();
@@ -105,32 +99,26 @@ fn a_release_applies_the_entries_that_bridge_an_outage_like_the_present_code() {
     members.start(NEVER);
     members.processes[0].kill();
     let mut old = members.processes.remove(0);
-    // Each request has an idempotency key. Only the key of the first one has expired, unless the
-    // cluster has begun with the rules of 0.1.2, under which an outage ages no key.
-    let last = if Old.hashes_requests() { "blue" } else { "grey" };
+    // Each request has an idempotency key, and an outage ages no key.
     for colour in ["green", "blue", "grey", "green"] {
         members.ask(&format!("2 PUT /kv/colour {colour}"));
     }
     old.start();
     members.processes.insert(0, old);
     for id in 1..=3 {
-        assert_eq!(members.ask(&format!("{id} GET /kv/colour"))[1], last, "member {id}");
+        assert_eq!(members.ask(&format!("{id} GET /kv/colour"))[1], "blue", "member {id}");
     }
 }
 
 #[test]
 #[ignore = "needs a release: mixed.sh"]
-fn the_clock_is_accepted_unless_a_release_would_stop_at_it() {
+fn the_clock_is_accepted_beside_a_release() {
     let root = tempfile::tempdir().unwrap();
     let (mut members, builder) = beside_a_release(root.path());
     let runtime = Runtime::new().unwrap();
     let own = runtime.block_on(builder.start::<Ledger>()).unwrap();
     members.ask("1 form");
-    let accepted = runtime.block_on(own.node().accept_clock(PATIENCE));
-    match Old.can_accept_clock() {
-        true => accepted.unwrap(),
-        false => assert!(matches!(accepted, Err(AcceptClockError::Outdated(1))), "{accepted:?}"),
-    }
+    runtime.block_on(own.node().accept_clock(PATIENCE)).unwrap();
     members.ask("2 add 1");
     assert_eq!(members.ask("1 read"), "numbers 1");
     runtime.block_on(own.shutdown()).unwrap();

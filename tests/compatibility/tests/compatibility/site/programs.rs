@@ -48,42 +48,6 @@ impl Programs {
         ];
         Process::new("/usr/bin/env", [line, arguments].concat(), log)
     }
-
-    /// Returns `true` for 25291cc, which has only the basic commands.
-    pub(crate) fn is_first_release(self) -> bool {
-        self == Self::Old && !self.run("telegraph", &["help", "backup"]).status.success()
-    }
-
-    /// Returns `true` from 0.1.1 on.
-    pub(crate) fn can_accept_clock(self) -> bool {
-        self.run("telegraph-manager", &["help", "accept-clock"]).status.success()
-    }
-
-    /// Returns `true` from 0.1.2 on, which also brought stored replies and push notifications.
-    pub(crate) fn hashes_requests(self) -> bool {
-        self.saves_clocks() && self.run("examples/seats", &["help", "upgrade"]).status.success()
-    }
-
-    /// Returns `true` from 0.1.3 on.
-    pub(crate) fn archives_log(self) -> bool {
-        let help = || self.run("examples/seats", &["help", "serve"]).stdout;
-        self.hashes_requests() && String::from_utf8_lossy(&help()).contains("--backup-log-every")
-    }
-
-    /// Returns `true` from 0.1.4 on, which also brought the SQLite crate and closed histories.
-    pub(crate) fn judges_volumes(self) -> bool {
-        self.run("telegraph-manager", &["volume", "help", "judge"]).status.success()
-    }
-
-    /// Returns `true` from 4261216 on, which also brought the relay, tables, packs and key limits.
-    pub(crate) fn has_key_log(self) -> bool {
-        self.run("telegraph-manager", &["help", "roster"]).status.success()
-    }
-
-    /// Returns `true` from 0.1.1 on, which also brought strict tables and paired browsers.
-    pub(crate) fn saves_clocks(self) -> bool {
-        self.run("telegraph-manager", &["help", "accept-clock"]).status.success()
-    }
 }
 
 /// Returns what a successful program has printed: one JSON value, or a list of several.

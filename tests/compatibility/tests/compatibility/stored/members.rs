@@ -100,8 +100,8 @@ impl Members {
             ];
             ("examples/kv_service", arguments)
         };
-        // The typed machine has such timing built in, and the examples of releases lack the flag.
-        if self.kind != Kind::Typed && self.programs[id - 1] == Programs::New {
+        // The typed machine has such timing built in.
+        if self.kind != Kind::Typed {
             arguments.insert(0, format!("--max-round-trip={BUSY_ROUND_TRIP}"));
         }
         let log = self.root.join(format!("{id}.stderr"));

@@ -44,37 +44,25 @@ fn a_release_is_recorded() {
     let records = Records(Path::new(&std::env::var("RELEASE_RECORDS").unwrap()).join("stored"));
     fs::create_dir(&records.0).unwrap();
     let first_port = free_port();
-    if Old.has_key_log() {
-        record_members(&records, Kind::Packed);
-        record_tables(&records);
-        record_keys(&records);
-    }
-    if Old.saves_clocks() {
-        record_clock(&records);
-        record_browser(&records);
-        record_host(&records);
-    }
-    if Old.hashes_requests() {
-        pack(&records, "retries", retries::write(Old).path());
-        pack(&records, "push", browser::subscribe(Old).path());
-    }
-    if Old.archives_log() {
-        pack(&records, "archive", retries::write_archive(Old).path());
-        pack(&records, "credentials", credentials::write(Old).path());
-        pack(&records, "library", library::write(Old).path());
-        pack(&records, "ledger", ledger::write(Old, ledger::OWN_STORE).path());
-    }
-    if Old.judges_volumes() {
-        pack(&records, "sqlite", ledger::write(Old, ledger::SQLITE_STORE).path());
-        pack(&records, "migrations", migrations::write(Old).path());
-        pack(&records, "set-back", retries::write_two_pasts(Old).path());
-    }
+    record_members(&records, Kind::Packed);
+    record_tables(&records);
+    record_keys(&records);
+    record_clock(&records);
+    record_browser(&records);
+    record_host(&records);
+    pack(&records, "retries", retries::write(Old).path());
+    pack(&records, "push", browser::subscribe(Old).path());
+    pack(&records, "archive", retries::write_archive(Old).path());
+    pack(&records, "credentials", credentials::write(Old).path());
+    pack(&records, "library", library::write(Old).path());
+    pack(&records, "ledger", ledger::write(Old, ledger::OWN_STORE).path());
+    pack(&records, "sqlite", ledger::write(Old, ledger::SQLITE_STORE).path());
+    pack(&records, "migrations", migrations::write(Old).path());
+    pack(&records, "set-back", retries::write_two_pasts(Old).path());
     record_messenger(&records);
     record_members(&records, Kind::Typed);
     record_members(&records, Kind::Kv);
-    if !Old.is_first_release() {
-        record_members(&records, Kind::Recycled);
-    }
+    record_members(&records, Kind::Recycled);
     let ports: Vec<u16> = (first_port..free_port()).collect();
     fs::write(records.0.join("ports.json"), format!("{}\n", json!(ports))).unwrap();
 }
@@ -88,43 +76,36 @@ fn record_messenger(records: &Records) {
 
     // The later, longer lifetime makes the managers extend these sessions.
     site.start(&[["--snapshot-after", "3"], ["--session-lifetime", "1d"]]);
-    let mut accounts = script(story::DIRECTORY_QUESTIONS) + &change_accounts(&mut site, "1");
+    let mut accounts = story::DIRECTORY_QUESTIONS.to_owned() + &change_accounts(&mut site, "1");
     site.play("alice register alice \n bob register bob");
     site.save_code("carol register carol");
     open_session(&site);
     stop(&mut site.system.managers);
     site.start(&[["--snapshot-after", NEVER]]);
     accounts += &change_accounts(&mut site, "2");
-    site.play(&script(story::CONVERSATION));
+    site.play(story::CONVERSATION);
     let token = fs::read_to_string(site.root.join("token")).unwrap();
     note(records, "addresses", "alice \n bob", |name| {
         site.rest(1, &format!("/users/{name}"), &token, None)["content"]["address_statement"].take()
     });
-    site.play(&(script(story::PARTING) + "alice killed"));
+    site.play(&format!("{}\n alice killed", story::PARTING));
     wait_until("all leases have ended", PATIENCE, || {
         (1..=3).all(|it| !site.rest(it, "/peers", &token, None).to_string().contains("username"))
     });
-    site.play(&script(["", "operator backup ~/managers.backup"]));
+    site.play("operator backup ~/managers.backup");
     stop(&mut site.system.managers);
-    if Old.is_first_release() {
-        back_up(&site.system.data(1), &site.root.join("managers.backup"));
-    }
     pack(records, "messenger", &site.root);
 
     site.start(&[]);
     let of_profile = |question: &str| {
         let mut found = answer(&site, question);
         // A client that sees its clock go back by a century starts its timers again.
-        if Old.saves_clocks() {
-            remove(&mut found, &["expires_unix_ms"]);
-        }
+        remove(&mut found, &["expires_unix_ms"]);
         found
     };
-    note(records, "profiles", &script(story::PROFILE_QUESTIONS), of_profile);
+    note(records, "profiles", story::PROFILE_QUESTIONS, of_profile);
     note(records, "accounts", &accounts, |it| answer(&site, it));
-    if !Old.is_first_release() {
-        note(records, "archives", story::ARCHIVE_QUESTIONS, of_profile);
-    }
+    note(records, "archives", story::ARCHIVE_QUESTIONS, of_profile);
 }
 
 /// Records a cluster with a roster and a relay. Both are bound to keys, so these are kept too.
@@ -155,10 +136,8 @@ fn record_keys(records: &Records) {
             site.play("bob register bob \n carol register carol");
             site.play(&story::RELAYED.replace('%', round));
         } else {
-            if Old.saves_clocks() {
-                lose_a_device(&mut site);
-                questions += story::LOSS_QUESTIONS;
-            }
+            lose_a_device(&mut site);
+            questions += story::LOSS_QUESTIONS;
             site.play("operator backup ~/managers.backup");
         }
         stop(&mut site.system.managers);
@@ -258,15 +237,13 @@ fn has_saved_a_gap(data: &Path) -> bool {
 /// Plays one round of changes, and returns the questions about it.
 fn change_accounts(site: &mut Site, round: &str) -> String {
     site.save_code(&format!("forgetful{round} register forgetful{round}"));
-    site.play(&script(story::ACCOUNTS).replace('%', round));
-    let mut questions = script(story::ACCOUNT_QUESTIONS).replace('%', round);
-    if !Old.is_first_release() {
-        // Only an invitation that is still there can be revoked.
-        let invited = site.ask("operator account invite");
-        let code = invited["code"].as_str().unwrap();
-        questions += &format!("operator account revoke-invitation {code}\n");
-        questions += &format!("! operator account revoke-invitation {code}\n");
-    }
+    site.play(&story::ACCOUNTS.replace('%', round));
+    let mut questions = story::ACCOUNT_QUESTIONS.replace('%', round);
+    // Only an invitation that is still there can be revoked.
+    let invited = site.ask("operator account invite");
+    let code = invited["code"].as_str().unwrap();
+    questions += &format!("operator account revoke-invitation {code}\n");
+    questions += &format!("! operator account revoke-invitation {code}\n");
     questions
 }
 
@@ -373,7 +350,7 @@ fn record_tables(records: &Records) {
             fs::remove_file(backup).unwrap();
         }
     }
-    assert_eq!(formats::is_strict(&members.data(1)), Old.saves_clocks());
+    assert!(formats::is_strict(&members.data(1)));
     pack(records, Kind::Tables.name(), &members.root);
     members.start(NEVER);
     let jobs = ["", "1", "2", "3", "4", "5", "6", "7"];
@@ -402,10 +379,6 @@ fn stop(processes: &mut [Process]) {
 /// Takes the whole log, since a member that was killed may not know what was committed.
 fn back_up(data: &Path, file: &Path) {
     printed(&Old.run("raft-core", &["--json", "backup", "--whole-log", text(data), text(file)]));
-}
-
-fn script([basic, later]: story::Script) -> String {
-    format!("{basic}\n{}\n", if Old.is_first_release() { "" } else { later })
 }
 
 fn pack(records: &Records, name: &str, root: &Path) {

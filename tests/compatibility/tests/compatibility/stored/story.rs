@@ -1,27 +1,25 @@
 //! Scripts (`site.rs`) with which a release writes its data, and the questions about that data.
 //!
-//! A `Script` has two parts: for every release, and for those after the first. A feature that
-//! stores something new adds its steps and questions here. Earlier records keep their questions.
-
-pub(super) type Script = [&'static str; 2];
+//! A feature that stores something new adds its steps and questions here. Earlier records keep
+//! their questions.
 
 /// Changes of accounts. They are made twice: `%` is 1 in the snapshot, and 2 in the log behind it.
-pub(super) const ACCOUNTS: Script = [
-    "changed% register changed%
+pub(super) const ACCOUNTS: &str = "
+    changed% register changed%
     changed% passwd --new-password-file ~/secret
     moved% register moved%
     moved%/laptop login moved%
     left% register left%
     left% logout
     deleted% register deleted%
-    deleted% delete-account --yes",
-    "disabled% register disabled%
+    deleted% delete-account --yes
+    disabled% register disabled%
     operator account disable disabled% --reason spam
-    forgetful% recover --code-file ~/forgetful%.code --new-password-file ~/secret",
-];
+    forgetful% recover --code-file ~/forgetful%.code --new-password-file ~/secret
+";
 
-pub(super) const ACCOUNT_QUESTIONS: Script = [
-    "GET /users/changed%
+pub(super) const ACCOUNT_QUESTIONS: &str = "
+    GET /users/changed%
     GET /users/moved%
     GET /users/left%
     GET /users/deleted%
@@ -30,28 +28,28 @@ pub(super) const ACCOUNT_QUESTIONS: Script = [
     ! moved% sessions
     ! changed%/new login changed%
     changed%/new login changed% --password-file ~/secret
-    ! deleted%/new register deleted%",
-    "operator account show left%
+    ! deleted%/new register deleted%
+    operator account show left%
     operator account show disabled%
     moved%/laptop devices
     ! disabled% login
-    forgetful%/new login forgetful% --password-file ~/secret",
-];
+    forgetful%/new login forgetful% --password-file ~/secret
+";
 
 /// Questions that are asked once, before the others change anything.
-pub(super) const DIRECTORY_QUESTIONS: Script = [
-    "GET /sessions
+pub(super) const DIRECTORY_QUESTIONS: &str = "
+    GET /sessions
     GET /account
     GET /users/alice
     GET /users/bob
     GET /users/carol
     alice sessions
-    bob sessions",
-    "operator account list",
-];
+    bob sessions
+    operator account list
+";
 
-pub(super) const CONVERSATION: Script = [
-    r#"alice online
+pub(super) const CONVERSATION: &str = r#"
+    alice online
     bob online
     carol online
     alice send bob 'café at five? ☕\nsecond line'
@@ -61,8 +59,8 @@ pub(super) const CONVERSATION: Script = [
     alice read bob --peek => read_unix_ms
     carol send alice 'from a stranger'
     carol send bob 'from the same stranger'
-    carol offline"#,
-    r#"alice name 'Alice L.'
+    carol offline
+    alice name 'Alice L.'
     alice send bob 'a **bold** reply' --markdown --reply #好的
     alice send bob 'a mistkae'
     alice edit #mistkae 'a correction'
@@ -85,28 +83,28 @@ pub(super) const CONVERSATION: Script = [
     alice verify bob --confirm
     alice retention --messages 52w --files 30d
     carol delete-conversation bob --yes
-    bob block carol"#,
-];
+    bob block carol
+"#;
 
-pub(super) const PARTING: Script = [
-    "bob send alice unseen
+pub(super) const PARTING: &str = "
+    bob send alice unseen
     bob offline
-    alice send bob 'waiting in the outbox' --wait pending",
-    "alice backup ~/alice.backup --passphrase-file ~/secret
+    alice send bob 'waiting in the outbox' --wait pending
+    alice backup ~/alice.backup --passphrase-file ~/secret
     alice export ~/alice.export --passphrase-file ~/secret
     bob conversation alice --archive on
-    alice send alice 'just before the kill'",
-];
+    alice send alice 'just before the kill'
+";
 
-pub(super) const PROFILE_QUESTIONS: Script = [
-    "alice whoami
+pub(super) const PROFILE_QUESTIONS: &str = "
+    alice whoami
     alice read bob --peek
     alice read carol --peek
     bob whoami
     bob read alice --peek
     bob read carol --peek
-    carol read --peek",
-    "alice read alice --peek
+    carol read --peek
+    alice read alice --peek
     alice status
     alice conversations
     alice requests
@@ -121,8 +119,8 @@ pub(super) const PROFILE_QUESTIONS: Script = [
     carol conversations
     carol contacts
     bob files save #fetched ~/received
-    SHA256 received",
-];
+    SHA256 received
+";
 
 pub(super) const ARCHIVE_QUESTIONS: &str = "
     alice/restored restore ~/alice.backup --passphrase-file ~/secret
@@ -139,7 +137,7 @@ pub(super) const ARCHIVE_QUESTIONS: &str = "
     alice/imported files save #fetched ~/imported
     SHA256 imported";
 
-/// Changes in a cluster with a roster, from 4261216 on. `%` is as in [`ACCOUNTS`].
+/// Changes in a cluster with a roster. `%` is as in [`ACCOUNTS`].
 pub(super) const KEYS: &str = r#"
     operator roster renew --dir ~/certs --strict on
     robbed% online
@@ -172,7 +170,7 @@ pub(super) const KEY_QUESTIONS: &str = "
     ! regretful%/other login regretful%
     regretful%/new recover regretful% --code-file ~/regretful%.code --new-password-file ~/secret";
 
-/// A key is replaced, and neither the lost device nor its contact can learn of it. From 0.1.1 on.
+/// A key is replaced, and neither the lost device nor its contact can learn of it.
 pub(super) const LOSS: &str = "
     sender register sender
     lost online

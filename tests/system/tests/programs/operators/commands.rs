@@ -100,30 +100,30 @@ fn a_damaged_log_is_reported_with_its_remedy_but_a_torn_tail_is_not() {
 #[test]
 fn a_script_that_has_inherited_a_terminal_is_asked_nothing() {
     with_both(|site| {
-        // The exit codes are those with and without `--yes`. No node runs.
+        // No node runs, so a command that goes ahead ends with 69.
         let common = [
-            ("member remove n1", 69, 69),
-            ("member replace n1 n2", 69, 69),
-            ("accept-clock", 69, site.either(1, 69)),
-            ("certs rotate --dir certs", 0, 0),
+            ("member remove n1", 69),
+            ("member replace n1 n2", 69),
+            ("accept-clock", 1),
+            ("accept-clock --yes", 69),
+            ("certs rotate --dir certs", 0),
         ];
-        let own: &[_] = site.either(
-            &[("upgrade finish", 69, 69), ("account delete alice", 69, 2)][..],
-            &[("token revoke a --older --tokens tokens", 0, 0)],
-        );
+        let of_manager = [
+            ("upgrade finish", 69),
+            ("account delete alice", 2),
+            ("account delete alice --yes", 69),
+        ];
+        let own: &[_] =
+            site.either(&of_manager[..], &[("token revoke a --older --tokens tokens", 0)]);
         if site.kind == Kind::Host {
             site.ends("token add a --tokens tokens", 0, "");
         }
-        for &(line, confirmed, scripted) in common.iter().chain(own) {
-            assert_ne!(site.ends(line, scripted, ""), "", "{line}");
-            assert_eq!(
-                Terminal::start(&site.command(&format!("{line} --yes"))).ends(),
-                Some(confirmed)
-            );
-            assert_eq!(Terminal::start(&site.command(line)).ends(), Some(scripted), "{line}");
+        for &(line, code) in common.iter().chain(own) {
+            assert_ne!(site.ends(line, code, ""), "", "{line}");
+            assert_eq!(Terminal::start(&site.command(line)).ends(), Some(code), "{line}");
         }
-        // Each of the three calls has taken a step.
-        site.ends("certs rotate --dir certs", 0, "Step 1 of 3");
+        // Each of the two calls has taken a step.
+        site.ends("certs rotate --dir certs", 0, "Step 3 of 3");
     });
 }
 

@@ -113,7 +113,7 @@ fn the_backups_of_a_reinstallation_stand_out_although_it_has_the_same_cluster_id
             let restore = format!("restore {file} {}", site.alone(1, 1));
             assert_eq!(Terminal::start(&site.command(&restore)).ends(), Some(0));
             fs::remove_dir_all(site.path("n1")).unwrap();
-            site.ends(&format!("{restore} --yes"), 0, words);
+            site.ends(&restore, 0, words);
             if site.kind == Kind::Manager {
                 site.ends(&format!("volume compare {file}"), 0, words);
             }

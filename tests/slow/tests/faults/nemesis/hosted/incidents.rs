@@ -208,7 +208,7 @@ fn accept_clock(service: &mut Service) -> Duration {
         set(service, hosts, JUMP);
         service.await_majority();
         let attempts = service.attempts();
-        service.order(hosts[0], "accept-clock", &attempts);
+        service.order(hosts[0], "accept-clock --yes", &attempts);
     }
     set(service, &NODES, 0);
     repair(service)

@@ -208,7 +208,7 @@ impl Service {
             }
             2 => _ = self.recover(host, &attempts),
             3 => assert!(!self.order(host, "recover", &attempts), "nobody has accepted a loss"),
-            4 => _ = self.order(host, "accept-clock", &attempts),
+            4 => _ = self.order(host, "accept-clock --yes", &attempts),
             _ => {
                 let to = self.draw(&[&NODES[..], &[SPARE]].concat());
                 self.change(host, &format!("transfer node-{to}"));

@@ -31,11 +31,6 @@ pub(super) enum Build {
 }
 
 impl Build {
-    /// Returns `true` before 0.1.2.
-    pub(super) fn has_old_rules(self) -> bool {
-        !clean_command(self.path()).args(["help", "upgrade"]).output().unwrap().status.success()
-    }
-
     fn path(self) -> PathBuf {
         let variable = match self {
             Build::Present => "NEMESIS_PROGRAM",

@@ -45,12 +45,6 @@ fn roll(service: &mut Service, build: Build) {
         if turn == 0 {
             with_retry(service, |service| catch_up_by_snapshot(service, host));
         }
-        if matches!(build, Build::Present)
-            && turn + 1 < NODES.len()
-            && Build::Release.has_old_rules()
-        {
-            assert!(!finishes(service, host), "the upgrade was finished beside the release");
-        }
     }
 }
 

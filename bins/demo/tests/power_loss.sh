@@ -1,1 +1,0 @@
-../../../tests/slow/power_loss.sh

@@ -1,3 +1,0 @@
-//! This library has moved to `peer-messaging/input`.
-
-pub use moved::*;

@@ -1,3 +1,0 @@
-//! This library has moved to `peer-messaging/web`.
-
-pub use moved::*;
