@@ -48,8 +48,8 @@ impl RelayKey {
     pub fn from_pem(pem: &[u8]) -> io::Result<Self> {
         let der = PrivatePkcs8KeyDer::from_pem_slice(pem).ok();
         let key = der.and_then(|der| SigningKey::from_pkcs8_der(der.secret_pkcs8_der()).ok());
-        let wrong = || io::Error::new(io::ErrorKind::InvalidData, "not an Ed25519 private key");
-        key.map(Self).ok_or_else(wrong)
+        let wrong = "not an Ed25519 private key; expected unencrypted PEM";
+        key.map(Self).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, wrong))
     }
 
     /// Encodes the key for [`RelayKey::from_pem`].

@@ -71,7 +71,7 @@ impl Trust {
     /// Returns the roster that comes with the certificates, if one does.
     pub(crate) fn roster(&self) -> Result<Option<Roster>, TrustError> {
         let Self::Authority(pem) = self else { return Ok(None) };
-        let found = Roster::from_pem(&text::pem(pem).unwrap_or_default()).transpose();
+        let found = Roster::from_pem(&text::pem(pem)).transpose();
         match found.map_err(|error| TrustError::Authority(error.to_string()))? {
             Some(roster) if !self.has_signed(&roster) => Err(TrustError::Authority(
                 "the file's server list (roster) is not signed by any CA in the file".into(),
@@ -93,12 +93,10 @@ impl Trust {
     /// Returns the fingerprints of the trusted authorities, as managers print them.
     pub(crate) fn fingerprints(&self) -> Vec<String> {
         match self {
-            Self::Authority(pem) => {
-                CertificateDer::pem_slice_iter(&text::pem(pem).unwrap_or_default())
-                    .flatten()
-                    .map(|it| hex::encode(Sha256::digest(it)))
-                    .collect()
-            }
+            Self::Authority(pem) => CertificateDer::pem_slice_iter(&text::pem(pem))
+                .flatten()
+                .map(|it| hex::encode(Sha256::digest(it)))
+                .collect(),
             Self::Fingerprint(pinned) => vec![hex::encode(pinned)],
         }
     }
@@ -125,7 +123,7 @@ impl Trust {
 
 fn roots(pem: &[u8]) -> Result<RootCertStore, TrustError> {
     let mut roots = RootCertStore::empty();
-    let pem = text::pem(pem).map_err(|e| TrustError::Authority(e.to_string()))?;
+    let pem = text::pem(pem);
     for certificate in CertificateDer::pem_slice_iter(&pem) {
         let damaged = "it is cut short, changed or without its line breaks: copy it again";
         let certificate = certificate.map_err(|_| TrustError::Authority(damaged.into()))?;

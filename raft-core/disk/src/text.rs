@@ -3,6 +3,8 @@
 use std::io::{self, ErrorKind, Read as _};
 use std::path::Path;
 
+use encoding_rs::UTF_8;
+
 use crate::private;
 
 /// Maximum size of a supplied file: more than a system's whole list of authorities, and little
@@ -17,9 +19,9 @@ pub fn read(path: &Path) -> io::Result<String> {
     decode(&read_bytes(path)?)
 }
 
-/// Reads certificates or a key. Fails like [`read_bytes`] and [`pem`].
+/// Reads certificates or a key. See [`pem`]. Fails like [`read_bytes`].
 pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
-    pem(&read_bytes(path)?)
+    Ok(pem(&read_bytes(path)?))
 }
 
 /// Reads a file as it is. Fails with [`ErrorKind::InvalidData`] beyond [`MAX_BYTES`].
@@ -32,64 +34,34 @@ pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte order mark. Drops the mark, and ends lines with LF. Other
-/// encodings could only be guessed: they fail with [`ErrorKind::InvalidData`], and are named.
+/// Decodes UTF-8, or UTF-16 with a byte order mark. Drops leading marks, and ends lines with LF.
+/// Fails with [`ErrorKind::InvalidData`] if the bytes are neither.
+///
+/// Stored secrets are derived from the result, so it must not change for bytes that it accepts.
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, odd) = rest.as_chunks();
-        let characters = char::decode_utf16(pairs.iter().copied().map(unit));
-        if !odd.is_empty() || characters.clone().any(|it| it.is_err()) {
-            return Err(invalid("it begins as UTF-16, but is not valid UTF-16: save it as UTF-8"));
-        }
-        Ok(plain(characters.flatten(), 3 * pairs.len()))
-    };
-    match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            Err(invalid("its encoding is UTF-32: save it as UTF-8"))
-        }
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        _ if bytes.contains(&0) => {
-            Err(invalid("it is binary, or UTF-16 without a byte order mark: save it as UTF-8"))
-        }
-        _ => str::from_utf8(bytes).map(|text| plain(text.chars(), text.len())).map_err(|error| {
-            let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
-            let why = "has another encoding, such as Windows-1252: save the file as UTF-8";
-            invalid(&format!("line {line} {why}"))
-        }),
+    let (text, _, is_malformed) = UTF_8.decode(bytes);
+    if is_malformed {
+        return Err(invalid("it is not valid UTF-8 or UTF-16: save it as UTF-8"));
     }
+    Ok(with_lf(text.trim_start_matches('\u{feff}')))
 }
 
 /// Returns PEM in the form that strict parsers take: ASCII, without indentation, and with a line
-/// break between blocks. Fails with [`ErrorKind::InvalidData`] for DER and for an encrypted key.
-pub fn pem(bytes: &[u8]) -> io::Result<Vec<u8>> {
-    // Blocks are ASCII, so this reads every encoding, also files of several that were joined.
+/// break between blocks. The parsers would skip any other block in silence.
+pub fn pem(bytes: &[u8]) -> Vec<u8> {
+    // Blocks are ASCII. Unlike `decode`, this also reads joined files that each have their own
+    // mark or encoding.
     let ascii = bytes.iter().filter(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace());
-    let text = plain(ascii.map(|byte| char::from(*byte)), bytes.len());
-    if matches!(bytes, [0x30, 0x81..=0x83, ..]) && !text.contains("-----BEGIN") {
-        return Err(invalid("it is binary (DER or PKCS#12): convert it to PEM"));
-    }
-    let is_encrypted = text.contains("BEGIN ENCRYPTED") || text.contains("Proc-Type: 4,ENCRYPTED");
-    if is_encrypted && !text.contains("BEGIN CERTIFICATE") && !text.contains("BEGIN PRIVATE") {
-        return Err(invalid("the key is encrypted: remove its passphrase with `openssl pkey`"));
-    }
-    let text = text.replace("----------BEGIN ", "-----\n-----BEGIN ");
-    // A mail may have quoted the lines.
+    let text = String::from_iter(ascii.map(|byte| char::from(*byte)));
+    let text = with_lf(&text).replace("----------BEGIN ", "-----\n-----BEGIN ");
+
+    // Profiles store the CA's file as it was given, and some have one that a mail has quoted.
     let lines = text.split('\n').map(|line| line.trim_start_matches(['>', ' ']).trim());
-    Ok(lines.collect::<Vec<_>>().join("\n").into_bytes())
+    Vec::from_iter(lines).join("\n").into_bytes()
 }
 
-/// Collects characters without leading byte order marks, and with LF for CR LF and for CR.
-fn plain(characters: impl Iterator<Item = char>, capacity: usize) -> String {
-    let (mut text, mut last) = (String::with_capacity(capacity), '\0');
-    for character in characters.skip_while(|it| *it == '\u{feff}') {
-        match (std::mem::replace(&mut last, character), character) {
-            ('\r', '\n') => {}
-            (_, '\r') => text.push('\n'),
-            _ => text.push(character),
-        }
-    }
-    text
+fn with_lf(text: &str) -> String {
+    text.replace("\r\n", "\n").replace('\r', "\n")
 }
 
 fn invalid(why: &str) -> io::Error {
@@ -118,21 +90,29 @@ mod tests {
     #[test]
     fn blocks_may_be_indented_or_joined_and_stay_commented_out() {
         for bytes in as_saved(BLOCK.replace('\n', " \n\t").trim()) {
-            assert_eq!(pem(&bytes.repeat(2)).unwrap(), BLOCK.repeat(2).trim().as_bytes());
+            assert_eq!(pem(&bytes.repeat(2)), BLOCK.repeat(2).trim().as_bytes());
         }
         let commented = format!("# {BLOCK}");
-        assert_eq!(pem(commented.as_bytes()).unwrap(), commented.as_bytes());
+        assert_eq!(pem(commented.as_bytes()), commented.as_bytes());
     }
 
     #[test]
-    fn a_form_that_cannot_be_read_is_named() {
+    fn no_block_is_lost_from_joined_files_of_several_encodings() {
+        let files = [&b"a\xf1o\n"[..], &as_saved(BLOCK).concat()].concat();
+        assert_eq!(pem(&files), format!("ao\n{}", BLOCK.repeat(5)).as_bytes());
+    }
+
+    #[test]
+    fn a_quoted_block_that_a_profile_has_stored_is_read() {
+        let quoted = String::from_iter(BLOCK.lines().map(|line| format!("> {line}\n")));
+        assert_eq!(pem(quoted.as_bytes()), BLOCK.as_bytes());
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_read_is_refused_with_the_cause() {
         for (error, name) in [
-            (decode(b"one\na\xf1o").unwrap_err(), "line 2 has another encoding"),
-            (decode(b"a\0b\0").unwrap_err(), "UTF-16 without"),
-            (decode(b"\xff\xfea\0\n").unwrap_err(), "begins as UTF-16"),
-            (decode(b"\xff\xfe\0\0a\0\0\0").unwrap_err(), "UTF-32"),
-            (pem(b"\x30\x82\x01\x02").unwrap_err(), "DER"),
-            (pem(b"-----BEGIN ENCRYPTED PRIVATE KEY-----").unwrap_err(), "passphrase"),
+            (decode(b"one\na\xf1o").unwrap_err(), "save it as UTF-8"),
+            (decode(b"\xff\xfea\0\n").unwrap_err(), "save it as UTF-8"),
             #[cfg(unix)]
             (read(Path::new("/dev/zero")).unwrap_err(), "4 MiB"),
         ] {

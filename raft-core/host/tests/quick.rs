@@ -21,6 +21,18 @@ use telegraph_test_support::until;
 use crate::support::{Feed, STORES, Site, ok, operate, refused, send, three};
 
 #[tokio::test]
+async fn a_body_from_powershell_is_read_and_one_in_an_unknown_encoding_is_refused() {
+    let site = Site::new(STORES[0]);
+    let node = site.dev("").await;
+
+    let utf16 = "\u{feff}{\"Add\": \"año\"}\r\n".encode_utf16().flat_map(u16::to_le_bytes);
+    ok(node.post("commands", "").body(Vec::from_iter(utf16))).await;
+    let windows_1252 = &b"{\"Add\": \"a\xf1o\"}"[..];
+    refused(node.post("commands", "").body(windows_1252), 400, "send it in UTF-8").await;
+    assert_eq!(node.notes().await, json!(["año"]));
+}
+
+#[tokio::test]
 async fn a_key_applies_one_command_however_its_json_is_written() {
     for (store, flags) in STORES.into_iter().zip(["", "--idempotency-keys 1000"]) {
         let site = Site::new(store);

@@ -47,16 +47,9 @@ pub fn duration(text: &str) -> Option<Duration> {
     (Duration::from_millis(time.as_millis().try_into().ok()?) == time).then_some(time)
 }
 
-/// Parses a number of bytes, such as `500k`, `20 MB`, `1G` or `48MiB`. `Mb` is refused, as it may
-/// mean bits.
+/// Parses a number of bytes, such as `500k`, `20 MB`, `1.5G` or `48MiB`. No unit means bits.
 pub fn bytes(text: &str) -> Option<u64> {
-    let text = text.trim();
-    let text = text.strip_suffix('B').unwrap_or(text).to_ascii_lowercase();
-    let decimal = [("k", 1_000), ("m", 1_000_000), ("g", 1_000_000_000), ("", 1)];
-    let binary = [("ki", 1 << 10), ("mi", 1 << 20), ("gi", 1 << 30)];
-    decimal.into_iter().chain(binary).find_map(|(unit, size)| {
-        text.strip_suffix(unit)?.trim_end().parse::<u64>().ok()?.checked_mul(size)
-    })
+    parse_size::parse_size(text.trim()).ok()
 }
 
 /// Finds a SHA-256 in hexadecimal in a [`Pasted`] text. It may be in groups, and have the label

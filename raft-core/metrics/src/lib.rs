@@ -3,8 +3,8 @@
 //!
 //! - [`Counter`], [`CounterFamily`], [`Gauge`], [`SecondsGauge`] and [`Histogram`] are shared by
 //!   reference. An update costs one or two relaxed atomic additions, and no allocation.
-//! - [`Page`] writes them, or values that are counted elsewhere, as text.
-//! - [`Family`] is a metric of such a page as values, for other exporters.
+//! - [`Page`] collects them, and values that are counted elsewhere. It returns them as text, or as
+//!   one [`Family`] for each name, for other exporters.
 //!
 //! ```
 //! use std::time::Duration;
@@ -34,8 +34,6 @@ pub mod histogram;
 mod page;
 
 pub use counter::{Counter, CounterFamily, Gauge, SecondsGauge};
-#[doc(hidden)]
-pub use family::families;
 pub use family::{Family, Kind, Series};
 pub use histogram::Histogram;
-pub use page::{Metric, Page};
+pub use page::{Metric, Number, Page};

@@ -105,7 +105,8 @@ impl Authority {
     pub fn read(files: &Files) -> Result<Authority, CertificateError> {
         let key = PrivateKeyDer::from_pem_slice(&read(&files.ca_key)?).ok();
         let key = key.and_then(|key| KeyPair::try_from(&key).ok());
-        let key = key.ok_or_else(|| unfit(&files.ca_key, "it holds no usable private key"))?;
+        let no_key = "it holds no usable private key; expected unencrypted PEM";
+        let key = key.ok_or_else(|| unfit(&files.ca_key, no_key))?;
         if !certificates(&files.ca)?.iter().any(|it| contains(it, key.public_key_raw())) {
             let why = format!("it is not the key of a CA in {}", files.ca.display());
             return Err(unfit(&files.ca_key, &why));

@@ -19,7 +19,7 @@ use futures_util::FutureExt as _;
 use raft_core::error::{BootstrapError, StopReason};
 use raft_core::offline::error::OfflineError;
 use raft_core::{Config, Node, Tls};
-use raft_core_metrics::Page;
+use raft_core_metrics::{Family, Page};
 use rustls::ServerConfig;
 use telegraph_proto::admin::{Check, ManagerStatus};
 use tokio::net::UnixListener;
@@ -170,10 +170,19 @@ impl Life {
 
     /// Returns the metrics that every program has under the same names.
     pub fn node_metrics(&self) -> String {
+        self.node.metrics() + &self.own_metrics().finish()
+    }
+
+    /// Returns the content of [`Life::node_metrics`] as values.
+    pub fn node_metric_families(&self) -> Vec<Family> {
+        [self.node.metric_families(), self.own_metrics().into_families()].concat()
+    }
+
+    fn own_metrics(&self) -> Page {
         let mut page = Page::new("raft_");
         let help = "Nodes of other clusters that have answered this node's last search.";
         page.gauge("rival_nodes", "", help, self.rival_nodes.load(Ordering::Relaxed));
-        self.node.metrics() + &page.finish()
+        page
     }
 
     /// Makes the scheduled backups. The names of plain files begin with `name`.

@@ -6,6 +6,9 @@ use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::{CertificateError, Error};
+use x509_parser::parse_x509_certificate;
+
+const NO_CERTIFICATE: &str = "no certificate was found; expected PEM";
 
 /// Validity period of a certificate and its chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,30 +28,36 @@ impl Validity {
         called: &dyn ServerCertVerifier,
         callers: &dyn ClientCertVerifier,
     ) -> Result<Validity, String> {
-        let (own, between) = chain.split_first().ok_or("no certificate was found")?;
-        let at = |time| called.verify_server_cert(own, between, name, &[], time);
+        let (own, between) = chain.split_first().ok_or(NO_CERTIFICATE)?;
         let now = UnixTime::now();
-        at(now).map_err(explain)?;
+        called.verify_server_cert(own, between, name, &[], now).map_err(explain)?;
         check_caller(chain, callers)?;
-        // The validity dates are taken from the verifier's errors, which avoids parsing the
-        // certificate.
-        let from_unix_s = match at(UnixTime::since_unix_epoch(Duration::ZERO)) {
-            Err(Error::InvalidCertificate(CertificateError::NotValidYetContext {
-                not_before,
-                ..
-            })) => not_before.as_secs(),
-            _ => 0,
-        };
-        let mut until = UnixTime::since_unix_epoch(Duration::from_secs(u64::MAX));
-        // Runs at most once for each certificate in the chain, because each result is earlier.
-        while let Err(Error::InvalidCertificate(CertificateError::ExpiredContext {
-            not_after,
-            ..
-        })) = at(until)
-        {
-            until = not_after;
+
+        // The file may also hold issuers that are not valid now, which the verifiers did not use.
+        let issuers = between.iter().filter_map(Validity::of);
+        let issuers = issuers.filter(|it| it.contains(now));
+        let own = Validity::of(own).ok_or("its dates cannot be read: have a new one issued")?;
+        Ok(issuers.fold(own, Validity::overlap))
+    }
+
+    fn of(certificate: &CertificateDer<'_>) -> Option<Validity> {
+        let (_, certificate) = parse_x509_certificate(certificate).ok()?;
+        let dates = certificate.validity();
+        Some(Validity {
+            from_unix_s: dates.not_before.timestamp().try_into().ok()?,
+            until_unix_s: dates.not_after.timestamp().try_into().ok()?,
+        })
+    }
+
+    fn contains(self, time: UnixTime) -> bool {
+        (self.from_unix_s..=self.until_unix_s).contains(&time.as_secs())
+    }
+
+    fn overlap(self, other: Validity) -> Validity {
+        Validity {
+            from_unix_s: self.from_unix_s.max(other.from_unix_s),
+            until_unix_s: self.until_unix_s.min(other.until_unix_s),
         }
-        Ok(Validity { from_unix_s, until_unix_s: until.as_secs() })
     }
 }
 
@@ -58,7 +67,7 @@ pub(crate) fn check_caller(
     chain: &[CertificateDer<'_>],
     members: &dyn ClientCertVerifier,
 ) -> Result<(), String> {
-    let (own, between) = chain.split_first().ok_or("no certificate was found")?;
+    let (own, between) = chain.split_first().ok_or(NO_CERTIFICATE)?;
     members.verify_client_cert(own, between, UnixTime::now()).map_err(explain)?;
     Ok(())
 }

@@ -7,7 +7,7 @@ use raft_core_types::tls::Tls;
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::{self, cipher_suite, kx_group};
-use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::WebPkiClientVerifier;
 use rustls::version::TLS13;
@@ -115,11 +115,11 @@ impl Parsed {
     fn new(tls: &Tls) -> Result<Parsed, TlsError> {
         let chain = CertificateDer::pem_slice_iter(&tls.cert_pem)
             .collect::<Result<_, _>>()
-            .map_err(unusable("the certificate"))?;
+            .map_err(unreadable("the certificate"))?;
         Ok(Parsed {
             roots: Arc::new(authority(tls)?),
             chain,
-            key: PrivateKeyDer::from_pem_slice(&tls.key_pem).map_err(unusable("the key"))?,
+            key: PrivateKeyDer::from_pem_slice(&tls.key_pem).map_err(unreadable("the key"))?,
             name: ServerName::try_from(tls.server_name.clone())
                 .map_err(unusable("the server name"))?,
             provider: Arc::new(provider()),
@@ -155,11 +155,11 @@ fn check_protocol(alpn: Option<&[u8]>) -> io::Result<()> {
 fn authority(tls: &Tls) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(&tls.ca_pem) {
-        let certificate = certificate.map_err(unusable("the authority (CA)"))?;
+        let certificate = certificate.map_err(unreadable("the authority (CA)"))?;
         roots.add(certificate).map_err(unusable("the authority (CA)"))?;
     }
     if roots.is_empty() {
-        return Err(TlsError("the CA file holds no certificate".to_owned()));
+        return Err(TlsError("the CA file holds no certificate; expected PEM".to_owned()));
     }
     Ok(roots)
 }
@@ -187,6 +187,10 @@ fn unusable_pair(error: rustls::Error) -> TlsError {
         }
         other => unusable("the certificate")(other),
     }
+}
+
+fn unreadable(what: &'static str) -> impl FnOnce(pem::Error) -> TlsError {
+    move |error| TlsError(format!("{what}: {error}; expected unencrypted PEM"))
 }
 
 fn unusable<E: fmt::Display>(what: &'static str) -> impl FnOnce(E) -> TlsError {

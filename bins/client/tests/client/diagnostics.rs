@@ -85,10 +85,23 @@ async fn a_message_may_come_by_stdin() {
     let (site, _manager) = Site::running().await;
     let alice = registered(&site, "alice");
     person(&site, "bob").register("bob");
-    let mut command = alice.command(&["send", "bob", "-", "--wait", "pending"]);
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
-    child.stdin.take().unwrap().write_all(b"two\nlines\n").unwrap();
-    assert!(child.wait().unwrap().success());
-    let kept = json(&alice.does(&["read", "bob", "--json"]));
-    assert_eq!(kept["messages"][0]["text"], "two\nlines");
+    let send = |bytes: &[u8]| {
+        let mut command = alice.command(&["send", "bob", "-", "--wait", "pending"]);
+        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        child.stdin.take().unwrap().write_all(bytes).unwrap();
+        child.wait_with_output().unwrap()
+    };
+
+    let windows = "\u{feff}two\r\nlines\r\n";
+    let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for (index, bytes) in [b"two\nlines\n", windows.as_bytes(), &utf16].into_iter().enumerate() {
+        assert_eq!(code(&send(bytes)), 0);
+        let kept = json(&alice.does(&["read", "bob", "--json"]));
+        assert_eq!(kept["messages"][index]["text"], "two\nlines");
+    }
+
+    let refused = send(b"a\xf1o");
+    assert_eq!(code(&refused), 2);
+    assert!(said(&refused).contains("as UTF-8"), "{refused:?}");
 }

@@ -8,7 +8,7 @@ use axum::extract::{RawQuery, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use raft_core_metrics::Page;
+use raft_core_metrics::{Family, Page};
 use raft_core_ops::admin::status;
 use raft_core_ops::cli::output::check_line;
 use raft_core_ops::http::connection::{Connection, Purpose};
@@ -153,6 +153,15 @@ pub(super) async fn metrics(State(edge): State<Edge>) -> Result<Response, Failur
 
 /// Returns all metrics in the text format of Prometheus.
 pub(crate) fn render(edge: &Edge) -> Result<String, ApiError> {
+    Ok(edge.life.node_metrics() + &own_metrics(edge)?.finish())
+}
+
+/// Returns all metrics as values.
+pub(crate) fn families(edge: &Edge) -> Result<Vec<Family>, ApiError> {
+    Ok([edge.life.node_metric_families(), own_metrics(edge)?.into_families()].concat())
+}
+
+fn own_metrics(edge: &Edge) -> Result<Page, ApiError> {
     let api = &edge.api;
     let mut page = Page::new("telegraph_");
     let name = format!("name=\"{}\"", api.node.own_member().name);
@@ -210,7 +219,7 @@ pub(crate) fn render(edge: &Edge) -> Result<String, ApiError> {
         page.counter(name, "", help, value);
     }
     expose_trust(edge, &mut page)?;
-    Ok(edge.life.node_metrics() + &page.finish())
+    Ok(page)
 }
 
 fn expose_trust(edge: &Edge, page: &mut Page) -> Result<(), ApiError> {

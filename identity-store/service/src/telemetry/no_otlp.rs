@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use raft_core::metric::TaskErrors;
+use raft_core::metric::{Family, TaskErrors};
 use tracing_subscriber::layer::Identity;
 
 /// Connection to a collector, which this build cannot have.
@@ -20,14 +20,14 @@ impl Exporter {
     }
 
     /// Cannot be called.
-    pub async fn export_metrics(&self, _page: impl Fn() -> Option<String>) -> Infallible {
+    pub async fn export_metrics(&self, _families: impl Fn() -> Vec<Family>) -> Infallible {
         match *self {}
     }
 
     /// Cannot be called.
     pub async fn export_metrics_reporting(
         &self,
-        _page: impl Fn() -> Option<String>,
+        _families: impl Fn() -> Vec<Family>,
         _errors: &TaskErrors,
     ) -> Infallible {
         match *self {}

@@ -78,22 +78,22 @@ impl Exporter {
         layer.with_filter(filter_fn(|origin| origin.is_event() || origin.name() == "request"))
     }
 
-    /// Exports the metrics of `page` at once, and then every 15 seconds.
-    pub async fn export_metrics(&self, page: impl Fn() -> Option<String>) -> Infallible {
-        self.export_metrics_reporting(page, &TaskErrors::default()).await
+    /// Exports `families` at once, and then every 15 seconds.
+    pub async fn export_metrics(&self, families: impl Fn() -> Vec<Family>) -> Infallible {
+        self.export_metrics_reporting(families, &TaskErrors::default()).await
     }
 
     /// Like [`export_metrics`](Self::export_metrics), and reports failures as the task `otlp`.
     pub async fn export_metrics_reporting(
         &self,
-        page: impl Fn() -> Option<String>,
+        families: impl Fn() -> Vec<Family>,
         errors: &TaskErrors,
     ) -> Infallible {
         let (mut ticks, started) = (tokio::time::interval(INTERVAL), unix_ns());
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let metrics = convert(&page().unwrap_or_default(), (started, unix_ns()));
+            let metrics = convert(families(), (started, unix_ns()));
             let attributes = self.attributes.iter().map(|(key, it)| attribute(key, it)).collect();
             let resource_metrics = vec![ResourceMetrics {
                 resource: Some(Resource { attributes, ..Resource::default() }),
@@ -123,9 +123,8 @@ impl Exporter {
     }
 }
 
-/// Converts a page of `raft_core_metrics`. `times` are the start of the counts and the present, in
-/// nanoseconds since 1970.
-fn convert(page: &str, times: (u64, u64)) -> Vec<Metric> {
+/// `times` are the start of the counts and the present, in nanoseconds since 1970.
+fn convert(families: Vec<Family>, times: (u64, u64)) -> Vec<Metric> {
     let aggregation_temporality = AggregationTemporality::Cumulative.into();
     let metric = |Family { name, help, kind, series, .. }| {
         let numbers = series.iter().map(|series| number(series, times));
@@ -143,7 +142,7 @@ fn convert(page: &str, times: (u64, u64)) -> Vec<Metric> {
         };
         Metric { name, description: help, data: Some(data), ..Metric::default() }
     };
-    raft_core_metrics::families(page).into_iter().map(metric).collect()
+    families.into_iter().map(metric).collect()
 }
 
 fn number(series: &Series, times: (u64, u64)) -> NumberDataPoint {
@@ -201,9 +200,9 @@ mod tests {
             metrics.request("GET", "/users/{username}", 200, Duration::from_millis(ms));
         }
         metrics.expose(&mut page);
-        let page = page.finish();
-        let converted = convert(&page, (1, 2));
-        assert_eq!(converted.len(), page.matches("# TYPE").count());
+        let text = page.to_string();
+        let converted = convert(page.into_families(), (1, 2));
+        assert_eq!(converted.len(), text.matches("# TYPE").count());
         let data = |name| converted.iter().find(|it| it.name == name).unwrap().data.clone();
         let Some(Data::Sum(logins)) = data("t_logins_total") else { panic!() };
         assert_eq!(logins.data_points[1].attributes, [attribute("outcome", "wrong")]);

@@ -296,4 +296,59 @@ mod tests {
         }
         assert_eq!(from(b"correct horse\n").unwrap().earlier_forms().count(), 0);
     }
+
+    fn utf16(text: &str) -> [Vec<u8>; 2] {
+        [u16::to_le_bytes, u16::to_be_bytes].map(|it| text.encode_utf16().flat_map(it).collect())
+    }
+
+    /// Stored vaults and archives were made from these texts, so a change locks people out.
+    #[test]
+    fn a_file_gives_the_text_that_it_has_always_given() {
+        // What was saved, and the password from a file in UTF-8 and from one in UTF-16.
+        for (saved, from_utf8, from_utf16) in [
+            ("\u{feff}año 🐴", "\u{feff}año 🐴", "año 🐴"),
+            ("\u{feff}\u{feff}\u{feff}ab", "\u{feff}\u{feff}\u{feff}ab", "ab"),
+            ("\u{feff}a\u{feff}b\u{feff}", "\u{feff}a\u{feff}b\u{feff}", "a\u{feff}b\u{feff}"),
+            ("\u{feff}\u{fffe}a\u{fffd}", "\u{feff}\u{fffe}a\u{fffd}", "\u{fffe}a\u{fffd}"),
+            ("\u{feff} a\tb \n", "\u{feff} a\tb ", " a\tb "),
+            ("\u{feff}ab\r\n", "\u{feff}ab", "ab"),
+            ("\u{feff}ab\r", "\u{feff}ab", "ab"),
+            ("\u{feff}ab\n\n", "\u{feff}ab\n", "ab\n"),
+            ("\u{feff}ab\r\n\r\n", "\u{feff}ab\r\n", "ab\n"),
+            ("\u{feff}ab\r\r\n", "\u{feff}ab\r", "ab\n"),
+            ("\u{feff}ab\n\r", "\u{feff}ab\n", "ab\n"),
+            ("\u{feff}a\r\nb\r\n", "\u{feff}a\r\nb", "a\nb"),
+            ("\u{feff}a\rb\r", "\u{feff}a\rb", "a\nb"),
+            ("\u{feff}\r\nab", "\u{feff}\r\nab", "\nab"),
+            ("\u{feff}a\u{85}b\u{2028}", "\u{feff}a\u{85}b\u{2028}", "a\u{85}b\u{2028}"),
+        ] {
+            assert_eq!(from(saved.as_bytes()).unwrap().expose(), from_utf8);
+
+            let unmarked = saved.trim_start_matches('\u{feff}');
+            let expected = from_utf8.trim_start_matches('\u{feff}');
+            assert_eq!(from(unmarked.as_bytes()).unwrap().expose(), expected);
+
+            for bytes in utf16(saved) {
+                assert_eq!(from(&bytes).unwrap().expose(), from_utf16, "{saved:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_file_whose_text_could_only_be_guessed_gives_no_password() {
+        for bytes in [
+            &b"a\0b\0"[..],
+            b"\0a\0b",
+            b"\xf1\0b\0",
+            b"\xef\xbb\xbfa\xf1o",
+            b"\xff\xfe",
+            b"\xff\xfea\0\n",
+            b"\xff\xfea\0\0\0",
+            b"\xff\xfea\0\0\xd8",
+            b"\xff\xfe\0\0a\0\0\0",
+            b"\0\0\xfe\xff\0\0\0a",
+        ] {
+            assert!(from(bytes).is_err(), "{bytes:?}");
+        }
+    }
 }

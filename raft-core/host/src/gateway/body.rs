@@ -7,6 +7,7 @@ use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_TYPE, EXPECT};
 use axum::http::request::Parts;
 use bytes::Bytes;
+use encoding_rs::UTF_8;
 use futures_util::StreamExt as _;
 use raft_core_ops::http::connection::ActiveRequest;
 use raft_core_ops::http::refused_body::drain;
@@ -60,10 +61,12 @@ pub(super) fn parse<T: DeserializeOwned>(
     if !kind.is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/json")) {
         return Err(Kind::NotJson.because("send the header `Content-Type: application/json`"));
     }
-    if body.starts_with(b"\xff\xfe") || body.starts_with(b"\xfe\xff") {
-        return Err(Kind::BadRequest.because("the body is in UTF-16; send it in UTF-8"));
+    let (text, _, is_malformed) = UTF_8.decode(body);
+    if is_malformed {
+        return Err(Kind::BadRequest.because("the body is not valid text; send it in UTF-8"));
     }
-    let mut json = serde_json::Deserializer::from_slice(without_bom(body));
+
+    let mut json = serde_json::Deserializer::from_str(&text);
     let mut unknown = None;
     let mut note = |path: serde_ignored::Path<'_>| {
         // The path also has a question mark for each option and newtype.
@@ -89,8 +92,4 @@ pub(super) fn parse<T: DeserializeOwned>(
         )));
     }
     json.end().map(|()| value).map_err(|error| Kind::BadRequest.because(error))
-}
-
-pub(super) fn without_bom(body: &[u8]) -> &[u8] {
-    body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body)
 }

@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 
 use crate::gateway::answered::Answered;
 use crate::gateway::backend::Backend;
-use crate::gateway::body::{parse, without_bom};
+use crate::gateway::body::parse;
 use crate::gateway::canonical::canonical;
 use crate::gateway::changes::changes;
 use crate::gateway::commands::idempotency_key;
@@ -172,7 +172,7 @@ impl<S: Service> Call<S> {
 
     /// Stored hashes depend on this, so it must never change. The README specifies it.
     fn canonical_form(&self) -> Vec<u8> {
-        let body = canonical(without_bom(&self.body));
+        let body = canonical(self.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.body));
         match self.uri.path_and_query().filter(|it| it.path() != COMMANDS_PATH) {
             Some(target) => [format!("{} {target}\n", self.method).into_bytes(), body].concat(),
             None => body,

@@ -48,7 +48,13 @@ pub(super) fn from_environment() -> Result<AmazonS3Builder> {
     }
     if let Some(file) = variables.get("AWS_CA_BUNDLE") {
         let pem = text::read_pem(file.as_ref()).with_context(|| format!("AWS_CA_BUNDLE {file}"))?;
-        for root in Certificate::from_pem_bundle(&pem)? {
+        let roots = Certificate::from_pem_bundle(&pem)?;
+        // Otherwise the system's authorities would be trusted in place of the file's.
+        ensure!(
+            pem.is_empty() || !roots.is_empty(),
+            "AWS_CA_BUNDLE {file} holds no certificate; expected PEM"
+        );
+        for root in roots {
             options = options.with_root_certificate(root).with_no_system_certificates(true);
         }
     }
@@ -90,7 +96,7 @@ fn with_secrets(mut variables: Variables) -> Result<Variables> {
     // The client panics at a value that cannot be part of a header or a URL.
     for name in SECRETS.into_iter().chain(["AWS_REGION", "AWS_DEFAULT_REGION"]) {
         let is_usable = |it: &String| match name {
-            SECRET_KEY => !it.contains('\n'),
+            SECRET_KEY => !it.contains(['\n', '\0']),
             _ if name.ends_with("REGION") => {
                 it.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it))
             }

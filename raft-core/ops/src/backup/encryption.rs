@@ -15,6 +15,9 @@ const PRIVATE_KEY: &str = "AGE-SECRET-KEY-";
 /// Size at which a file is no list of keys.
 const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 
+const EXPECTED_IDENTITY: &str = "expected a file from `age-keygen`, with each private key whole and \
+    on its own line (if the file is encrypted, pipe `age --decrypt FILE` into `--identity -`)";
+
 #[cfg(not(feature = "encryption"))]
 const NOT_BUILT: &str = "this program was built without the feature `encryption` of raft-core-host";
 
@@ -100,19 +103,12 @@ impl Identity {
         let read = || {
             let mut bytes = Vec::new();
             open(file)?.take(IDENTITY_MAX_BYTES).read_to_end(&mut bytes)?;
-            ensure!(
-                !bytes.starts_with(MAGIC) && !bytes.starts_with(b"-----BEGIN AGE"),
-                "it is encrypted itself; pipe `age --decrypt FILE` into `--identity -`"
-            );
-            let text = raft_core_disk::text::decode(&bytes)?;
 
-            // A password manager may have joined the lines, so that the key follows a comment.
-            let words = text.split(|it: char| !it.is_ascii_alphanumeric() && it != '-');
-            let keys = Vec::from_iter(words.filter_map(|it| it.get(it.find(PRIVATE_KEY)?..)));
-            ensure!(!keys.is_empty(), "it has no private key from `age-keygen`");
-            let whole = Vec::from_iter(keys.into_iter().filter(|key| is_whole(key)));
-            ensure!(!whole.is_empty(), "its private key is mistyped or cut short");
-            Ok(Identity(whole.join("\n")))
+            // age takes no space around a key, which pasting often adds.
+            let text = raft_core_disk::text::decode(&bytes).context(EXPECTED_IDENTITY)?;
+            let keys = Vec::from_iter(text.lines().map(str::trim)).join("\n");
+            check_keys(&keys).context(EXPECTED_IDENTITY)?;
+            anyhow::Ok(Identity(keys))
         };
         read().with_context(|| format!("--identity {}", file.display()))
     }
@@ -145,14 +141,16 @@ impl Identity {
 }
 
 #[cfg(feature = "encryption")]
-fn is_whole(private_key: &str) -> bool {
-    age::IdentityFile::from_buffer(private_key.as_bytes()).is_ok()
+fn check_keys(text: &str) -> Result<()> {
+    let keys = age::IdentityFile::from_buffer(text.as_bytes())?.into_identities()?;
+    ensure!(!keys.is_empty(), "it has no private key");
+    Ok(())
 }
 
 /// Leaves the refusal to `decrypt`, since a plain backup needs no key.
 #[cfg(not(feature = "encryption"))]
-fn is_whole(_: &str) -> bool {
-    true
+fn check_keys(_: &str) -> Result<()> {
+    Ok(())
 }
 
 /// Names the cause of what age calls a decryption error.

@@ -43,21 +43,12 @@ pub(super) fn point(text: &str) -> Result<Point, &'static str> {
         return Ok(Point::Time(unix_ms));
     }
 
-    let text = text.replace("UTC", "Z").replace("GMT", "Z");
-    if let Some(unix_ms) = time(&text) {
-        return Ok(Point::Time(unix_ms));
-    }
-    if time(&format!("{}Z", text.trim_end_matches(char::is_alphabetic))).is_some() {
-        return Err("the time needs a zone: end it with Z for UTC, or an offset such as +01:00");
-    }
-    Err("expected a position such as T2-I434, or a time such as 2027-01-02T14:05:00+01:00")
-}
-
-fn time(text: &str) -> Option<u64> {
-    let text = text.replacen('T', " ", 1);
-    let forms = ["%F %T%.f %#z", "%F %R %#z", "%Y%m%d %H%M%S%#z"];
-    let time = forms.iter().find_map(|form| DateTime::parse_from_str(&text, form).ok())?;
-    time.timestamp_millis().try_into().ok()
+    let time = DateTime::parse_from_rfc3339(&text).ok();
+    let unix_ms = time.and_then(|time| time.timestamp_millis().try_into().ok());
+    unix_ms.map(Point::Time).ok_or(
+        "expected a position such as T2-I434, or a time with seconds and a zone, such as \
+         2027-01-02T14:05:00+01:00 or 2027-01-02T13:05:00Z",
+    )
 }
 
 /// Returns the flag for a moment, as an operator would type it.
@@ -78,23 +69,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_is_read_as_people_write_it_but_never_without_its_zone() {
+    fn a_time_needs_its_seconds_and_its_zone() {
         for text in [
             "2027-01-02T13:05:00Z",
             "2027-01-02t13:05:00.000z",
-            " 2027-01-02 14:05+01:00",
-            "2027-01-02 08:05:00 -0500",
-            "2027-01-02 14:05:00+01",
-            "2027-01-02 13:05 UTC",
-            "20270102T130500Z",
+            " 2027-01-02 14:05:00+01:00",
             "1798895100000",
         ] {
             assert_eq!(point(text), Ok(Point::Time(1_798_895_100_000)), "{text}");
         }
-        for text in ["2027-01-02T14:05:00", "2027-01-02 14:05", "2027-01-02 14:05 CET"] {
-            assert!(point(text).unwrap_err().contains("zone"), "{text}");
+        for text in ["2027-01-02T14:05:00", "2027-01-02T14:05Z", "2027-01-02 14:05:00 CET"] {
+            assert!(point(text).unwrap_err().contains("seconds and a zone"), "{text}");
         }
-        for text in ["", "14:05", "434", "1798895100", "2027-01-02", "2027-01-02 14:05 UTC+1"] {
+        for text in ["", "14:05", "434", "1798895100", "2027-01-02", "1969-01-02T14:05:00Z"] {
             assert!(point(text).is_err(), "{text}");
         }
     }

@@ -1,5 +1,6 @@
 //! Words a doubt about the history, with the command for each candidate.
 
+use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 use std::{env, fmt};
 
@@ -42,7 +43,9 @@ impl Refusal {
             let is_value = ["-dir", "-url"].iter().any(|it| flag.ends_with(it));
             *word == joined || (*word == location && !(flag.starts_with("--") && is_value))
         };
-        let Some(at) = (2..self.words.len()).rfind(is_location) else { return quoted(&path) };
+        let Some(at) = (2..self.words.len()).rfind(is_location) else {
+            return quoted(&path).into();
+        };
 
         let mut words = self.words.clone();
         words[at] = if words[at] == joined { format!("--backup={path}") } else { path };
@@ -50,12 +53,9 @@ impl Refusal {
     }
 }
 
-fn quoted(word: &str) -> String {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "/:.,_-+=@".contains(it);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        return word.into();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
+fn quoted(word: &str) -> Cow<'_, str> {
+    // It fails only for a NUL, which no argument or path can hold.
+    shlex::try_quote(word).unwrap_or_default()
 }
 
 impl fmt::Display for Refusal {

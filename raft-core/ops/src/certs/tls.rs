@@ -15,7 +15,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file is not PEM, or does not contain what is expected.
-    #[error("{what}: {source}")]
+    #[error("{what}: {source}; expected unencrypted PEM")]
     Pem {
         /// Description of the file.
         what: &'static str,

@@ -40,8 +40,8 @@ pub(crate) struct PageInput<'a> {
     pub(crate) connections: [(&'static str, Counts); 2],
 }
 
-/// Formats all metrics as one page in the Prometheus text format.
-pub(crate) fn expose(input: &PageInput<'_>) -> String {
+/// Collects all metrics in one page.
+pub(crate) fn expose(input: &PageInput<'_>) -> Page {
     let mut page = Page::new("raft_");
     let labels = format!(r#"version="{}",build="{}""#, env!("CARGO_PKG_VERSION"), build());
     page.gauge("build_info", &labels, "1, for the library's version and the program's build.", 1);
@@ -57,7 +57,7 @@ pub(crate) fn expose(input: &PageInput<'_>) -> String {
     expose_lag(&mut page, input);
     expose_queues(&mut page, input);
     expose_tasks(&mut page, input.task_errors);
-    page.finish()
+    page
 }
 
 fn expose_tasks(page: &mut Page, errors: &TaskErrors) {
@@ -155,11 +155,11 @@ fn expose_lag(page: &mut Page, input: &PageInput<'_>) {
 fn expose_queues(page: &mut Page, input: &PageInput<'_>) {
     for (queue, depth, _) in &input.queues {
         let label = format!("queue=\"{queue}\"");
-        page.gauge("queue_depth", &label, "Current usage of a bounded queue.", depth);
+        page.gauge("queue_depth", &label, "Current usage of a bounded queue.", *depth);
     }
     for (queue, _, capacity) in &input.queues {
         let label = format!("queue=\"{queue}\"");
-        page.gauge("queue_capacity", &label, "Capacity of a bounded queue.", capacity);
+        page.gauge("queue_capacity", &label, "Capacity of a bounded queue.", *capacity);
     }
     let states = || input.connections.iter().map(|(state, at)| (format!("state=\"{state}\""), at));
     for (state, at) in states() {

@@ -62,6 +62,7 @@ fn full() -> String {
         queues: vec![("proposals", 1, 16)],
         connections: [("handshake", connections), ("served", connections)],
     })
+    .finish()
 }
 
 /// One sample of a page.

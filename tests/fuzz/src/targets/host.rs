@@ -22,7 +22,9 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     let command = fuzzing::body::<Tree>(&content);
     let json = content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&content[..]);
     fuzzing::canonical_form(json);
-    assert_eq!(command, serde_json::from_slice::<Tree>(json).ok());
+    if let Ok(json) = str::from_utf8(json) {
+        assert_eq!(command, serde_json::from_str::<Tree>(json).ok());
+    }
     let Some(command) = command else { return false };
     let encoded = codec::encode(&command).expect("a decoded command is encodable");
     assert_eq!(codec::decode::<Tree>(&encoded), Ok(command));

@@ -27,6 +27,15 @@ pub(crate) fn certificate_seeds() -> Vec<Vec<u8>> {
     let names = [der(0x82, &[b"host"]), der(0x87, &[&[192, 0, 2, 1]]), der(0x81, &[b"a@b"])];
     let names = der(4, &[&der(0x30, &[&names.concat()])]);
     let extension = der(0x30, &[&der(6, &[&[0x55, 0x1d, 0x11]]), &der(1, &[&[0xff]]), &names]);
-    let signed = der(0x30, &[&der(2, &[&[1]]), &der(0xa3, &[&der(0x30, &[&extension])])]);
-    vec![der(0x30, &[&signed, &der(0x30, &[]), &der(3, &[&[0, 1]])])]
+    let extensions = der(0xa3, &[&der(0x30, &[&extension])]);
+
+    let version = der(0xa0, &[&der(2, &[&[2]])]);
+    let serial = der(2, &[&[1]]);
+    let ed25519 = der(0x30, &[&der(6, &[&[0x2b, 0x65, 0x70]])]);
+    let nobody = der(0x30, &[]);
+    let dates = der(0x30, &[&der(0x17, &[b"270101000000Z"]).repeat(2)]);
+    let bits = der(3, &[&[0, 1]]);
+    let key = der(0x30, &[&ed25519, &bits]);
+    let signed = [version, serial, ed25519.clone(), nobody.clone(), dates, nobody, key, extensions];
+    vec![der(0x30, &[&der(0x30, &[&signed.concat()]), &ed25519, &bits])]
 }

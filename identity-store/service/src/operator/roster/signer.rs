@@ -170,7 +170,7 @@ pub fn read(path: &Path) -> Result<Roster> {
 
 /// Reads the roster in a PEM text.
 pub fn parse(pem: &[u8]) -> Result<Roster> {
-    Ok(Roster::from_pem(&text::pem(pem)?)
+    Ok(Roster::from_pem(&text::pem(pem))
         .context("it holds no roster; expected the output of `roster sign`")??)
 }
 

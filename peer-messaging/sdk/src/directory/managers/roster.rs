@@ -11,19 +11,15 @@ use crate::directory::managers::error::ManagerError;
 use crate::directory::managers::{ManagerClient, State};
 use crate::trust::Trust;
 
-/// Reply to `GET /cluster`. Older managers lack the additions.
+/// Reply to `GET /cluster`.
 #[derive(serde::Deserialize)]
 pub(crate) struct Described {
     #[serde(flatten)]
     pub(crate) cluster: rest::Cluster,
     /// `open`, `invite` or `closed`.
-    #[serde(default)]
     pub(crate) registration: String,
-    #[serde(default)]
     pub(crate) key_log: bool,
-    #[serde(default)]
     published: bool,
-    #[serde(default)]
     roster: rest::Base64,
 }
 
@@ -101,7 +97,7 @@ impl ManagerClient {
         }
         // The user may have given a new authority that the first roster is yet to name.
         let given = match (&state.roster, &state.first_trust) {
-            (None, Trust::Authority(pem)) => text::pem(pem).unwrap_or_default(),
+            (None, Trust::Authority(pem)) => text::pem(pem),
             _ => Vec::new(),
         };
         let (given, named) = (String::from_utf8_lossy(&given), fingerprints(&new.authorities));

@@ -58,7 +58,7 @@ fn a_restore_reaches_its_moment_or_names_the_last_one_that_it_can() {
         site.ends(&format!("{TRY} --max-log-age 1ms"), 1, "outside --max-log-age");
         site.ends(&format!("{TRY} --until {time}"), 0, &holds(2));
         site.ends(&format!("{TRY} --before 2999-01-01T00:00Z"), 1, "does not reach");
-        site.ends(&format!("{TRY} --before 2027-01-01T00:00"), 2, "needs a zone");
+        site.ends(&format!("{TRY} --before 2027-01-01T00:00"), 2, "seconds and a zone");
         site.ends(&format!("{TRY} --until T77-I{}", bob.index), 1, "check the position");
         fs::write(site.path("other"), OTHER).unwrap();
         site.ends("backups b --try-restore --identity other", 1, "encrypted to other keys");
