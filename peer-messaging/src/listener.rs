@@ -31,7 +31,6 @@ use tokio_util::task::TaskTracker;
 
 use crate::context::MessengerContext;
 use crate::delivery::Delivery;
-use crate::delivery::wake::WakeReason;
 use crate::listener::peer_server::{Caller, PeerServer};
 use crate::model::envelope::MAX_MESSAGE_BYTES;
 use crate::model::reach::Path;
@@ -140,17 +139,13 @@ impl Listener {
     async fn handle_connection(&self, stream: Admitted<TcpStream>, from: IpAddr) {
         let Some((mut stream, caller)) = self.handshake(stream).await else { return };
         let account = caller.account_id();
-        let found = self.context.store.read(move |view| {
-            let Some(peer) = view.peer_of(&account)? else { return Ok(None) };
-            let waits = view.has_work(&peer)?;
-            Ok(Some((peer, waits)))
-        });
+        let found = self.context.store.read(move |view| view.peer_of(&account));
         let found = match found.await {
             Ok(found) => found,
             // The store has reported the error itself. The caller will retry.
             Err(error) => return tracing::debug!(%error, "failed to accept a connection"),
         };
-        if let Some((peer, waits)) = found {
+        if let Some(peer) = found {
             if peer.is_shut_out() {
                 // The caller's first call fails, which its messenger takes for an unreachable peer.
                 return;
@@ -159,12 +154,6 @@ impl Listener {
             if peer.is_known {
                 let Ok(slot) = self.known.admit(from) else { return };
                 stream.get_mut().0.move_to(slot);
-            }
-            // An outdated program also answers a connection with an attempt, so that the two would
-            // never pause. Once it is updated, its first call wakes the delivery.
-            if waits && !self.context.events.is_outdated(&account) {
-                // The caller is online, so messages that wait for it can be sent now.
-                self.delivery.wake(peer.number, WakeReason::PeerOnline);
             }
         }
         let network = self.known.limits().network(from).to_string();

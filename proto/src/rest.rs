@@ -89,7 +89,7 @@ pub struct LoginRequest {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LoggedIn {
-    /// Sentence for people, in the language of `Accept-Language`. Absent from older managers.
+    /// Sentence for people, in the language of `Accept-Language`.
     #[serde(default)]
     pub text: String,
     /// Token of the session, for `Authorization: Bearer …`.
@@ -116,8 +116,7 @@ pub struct OwnAccount {
     pub sequence: u64,
     /// Credential version that the next password change replaces.
     pub credential_version: u64,
-    /// Devices that have logged in, oldest first; the newest 16. Absent from older managers.
-    #[serde(default)]
+    /// Devices that have logged in, oldest first; the newest 16.
     pub devices: Vec<Device>,
 }
 
@@ -198,7 +197,7 @@ pub struct HeartbeatRequest {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Heartbeat {
-    /// Sentence for people, in the language of `Accept-Language`. Absent from older managers.
+    /// Sentence for people, in the language of `Accept-Language`.
     #[serde(default)]
     pub text: String,
     /// Duration of the renewed lease, in milliseconds.
@@ -208,8 +207,8 @@ pub struct Heartbeat {
     /// Watched accounts that exist.
     pub watched: Vec<Peer>,
     /// Sequence number of the caller's stored address statement, by which a caller notices that it
-    /// is not its own; 0 if there is none. Absent from older managers.
-    #[serde(default)]
+    /// is not its own; 0 if there is none.
+    #[cfg_attr(feature = "schema", schemars(with = "u64"))]
     pub address_sequence: Option<u64>,
 }
 

@@ -256,7 +256,7 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
                 all.then_some(HistoryPage::After(0)),
             ];
             let page = pages.into_iter().flatten().next().unwrap_or_default();
-            Request::Read(Read { with: username, page, limit: Some(limit), peek: None, by_time })
+            Request::Read(Read { with: username, page, limit: Some(limit), by_time })
         }
         Command::Sessions { action } => match action {
             None => Sessions {}.into(),
@@ -322,13 +322,9 @@ fn read_stdin() -> Result<String, CommandError> {
     // all messages. The error then names its length, unless the text is longer than this limit.
     let limit = 4 * MAX_TEXT_BYTES as u64;
     let read = io::stdin().lock().take(limit).read_to_end(&mut bytes);
-    let text = read.and_then(|_| match str::from_utf8(&bytes) {
-        Ok(text) if !text.starts_with('\u{feff}') => Ok(text.to_owned()),
-        _ => raft_core_disk::text::decode(&bytes),
-    });
+    let text = read.and_then(|_| raft_core_disk::text::decode(&bytes));
     let text = text.map_err(|error| usage(phrase!("error-stdin", error)))?;
-    let text = text.strip_suffix('\n').unwrap_or(&text);
-    Ok(text.strip_suffix('\r').unwrap_or(text).to_owned())
+    Ok(text.strip_suffix('\n').unwrap_or(&text).to_owned())
 }
 
 fn confirm_deletion(is_final: bool) -> Result<(), CommandError> {

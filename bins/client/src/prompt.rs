@@ -320,10 +320,6 @@ impl Prompt {
                 json!({ "event": "contact-gone", "with": with.to_string() }),
                 &t!("contact-gone", who = with),
             ),
-            Event::ContactOutdated { with } => self.report(
-                json!({ "event": "contact-outdated", "with": with.to_string() }),
-                &t!("contact-outdated", who = with),
-            ),
             other => {
                 tracing::debug!(?other, "ignored an event that the prompt does not show");
                 Ok(())

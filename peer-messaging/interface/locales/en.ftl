@@ -36,7 +36,6 @@ not-a-message = neither the number of a message, as `read` shows it, nor its id
 ## Stages of a message
 
 not-accepted = { $who } has not accepted you yet
-contact-outdated = { $who } must update telegraph: their version is too old for yours (peer protocol 1). Messages wait until then
 contact-gone = the server no longer knows { $who }: the account was deleted, or the server has lost it. Messages wait here until you cancel them
 held-blocked = { $who } is blocked
 held-key-changed = the server reports another key for { $who }: a replaced key, a new account of that name, or an impostor. See `verify { $who }`

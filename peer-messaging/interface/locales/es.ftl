@@ -35,7 +35,6 @@ not-a-message = no es el número de un mensaje, como lo muestra `read`, ni su id
 ## Stages of a message
 
 not-accepted = { $who } aún no te ha aceptado
-contact-outdated = { $who } debe actualizar telegraph: su versión es demasiado antigua para la tuya (protocolo entre pares 1). Los mensajes esperan hasta entonces
 contact-gone = el servidor ya no conoce a { $who }: la cuenta se eliminó o la ha perdido. Los mensajes esperan aquí hasta que los canceles
 held-blocked = has bloqueado a { $who }
 held-key-changed = el servidor da otra clave para { $who }: un cambio de clave, una cuenta nueva con ese nombre, o un impostor. Mira `verify { $who }`

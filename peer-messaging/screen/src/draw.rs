@@ -197,7 +197,6 @@ impl Chat {
             with.key_warning(&who).map(|it| format!("{it} /verify")),
             with.unconfirmed.then(|| t!("page-contact-unconfirmed", who) + " /verify"),
             timeline.is_gone.then(|| t!("contact-gone", who)),
-            timeline.is_outdated.then(|| t!("contact-outdated", who)),
             with.awaits_acceptance.then(|| t!("not-accepted", who)),
             self.snapshot.outage().map(|it| retry(it.to_string(), Some(it.next_try_unix_ms))),
             timeline

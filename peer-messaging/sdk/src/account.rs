@@ -210,7 +210,8 @@ impl Account {
         managers: &ManagerClient,
         why: String,
     ) -> Result<(), SaveError> {
-        // Older managers may only have forgotten it. Its token then lets the next start log in.
+        // A manager that lags may not know a session that was just resumed. The token then lets
+        // the next start resume it.
         let is_unexplained = managers.end_reason().is_some_and(rest::EndReason::may_resume);
         let forgotten = if is_unexplained { Ok(()) } else { self.set_token(managers, None) };
         self.secrets().end_reason = Some(why);

@@ -16,7 +16,7 @@ pub fn person(peer: &rest::Peer, cluster_id: &[u8; 16]) -> bool {
 
 /// Interprets a manager's refusal.
 pub fn problem(problem: rest::Problem) {
-    classify(problem, None).into_inner().is_replaced();
+    classify(problem, None).into_inner().is_lasting();
 }
 
 /// Reads bytes as a pasted invitation link, and as the fields behind a right checksum.

@@ -12,7 +12,7 @@ use crate::delivery::lookup;
 use crate::delivery::route::{Route, Search};
 use crate::delivery::wake::{WakeReason, WakeReasons, WakeSignal};
 use crate::model::directory::DirectoryError;
-use crate::model::envelope::{OUTDATED_REFUSAL, PROTOCOL_VERSION};
+use crate::model::envelope::PROTOCOL_VERSION;
 use crate::model::reach::Path;
 use crate::store::peer::{Peer, PinResult};
 use crate::transport::connection::{self, Connection};
@@ -259,14 +259,7 @@ impl DeliverySession {
             has_accepted: peer.is_known,
         };
         let reply =
-            self.call(context, |mut client| async move { client.knock(request).await }).await;
-        if let Err(DeliveryError::CallFailed(status)) = &reply
-            && status.message() == OUTDATED_REFUSAL
-            && peer.is_known
-        {
-            context.events.set_outdated(peer.correspondent());
-        }
-        let reply = reply?;
+            self.call(context, |mut client| async move { client.knock(request).await }).await?;
         witness.inspect(|name| context.directory.hear(name, &reply.testimony));
         let active = self.connection.as_ref().ok_or(DeliveryError::Unreachable(None))?;
         if active.is_dialled {
@@ -276,7 +269,6 @@ impl DeliverySession {
             return Err(DeliveryError::Unreachable(None));
         }
         context.paths.record(peer.account_id(), Ok(active.connection.path));
-        context.events.clear_outdated(&peer.account_id());
         self.needs_announcement = false;
         context.receive_from(peer.number);
         context.record_acceptance(peer, reply.has_accepted).await?;

@@ -18,9 +18,7 @@ use tonic::{Request, Response, Status};
 use crate::context::MessengerContext;
 use crate::delivery::Delivery;
 use crate::delivery::wake::WakeReason;
-use crate::model::envelope::{
-    self, Checked, MAX_ENVELOPES, OUTDATED_VERSION, PROTOCOL_VERSION, Refusal,
-};
+use crate::model::envelope::{self, Checked, MAX_ENVELOPES, PROTOCOL_VERSION, Refusal};
 use crate::model::event::Event;
 use crate::model::message::DeliveryStage;
 use crate::model::reach::Path;
@@ -285,15 +283,7 @@ impl PeerService for PeerServer {
     async fn knock(&self, request: Request<KnockRequest>) -> Result<Response<KnockReply>, Status> {
         let KnockRequest { protocol_version, address, has_accepted, testimony } =
             request.into_inner();
-        // Keys cost nothing, so a stranger's call must not cause a notice.
-        if protocol_version == OUTDATED_VERSION
-            && let Ok(Some(peer)) = self.peer()
-            && peer.is_known
-        {
-            self.context.events.set_outdated(peer.correspondent());
-        }
         check_version(protocol_version)?;
-        self.context.events.clear_outdated(&self.account);
         let announcement =
             address.as_ref().map(|statement| self.context.verify_address(statement, &self.caller));
         let announcement =
@@ -327,6 +317,8 @@ impl PeerService for PeerServer {
             let waits = waits.map_err(|error| store_failure(&error))?;
             _ = self.context.returned.send(Some(peer.number));
             if waits {
+                // A mere connection must not do this: two programs that refuse each other's version
+                // would answer each attempt with another, and never pause.
                 self.delivery.wake(peer.number, WakeReason::PeerOnline);
             }
         } else {

@@ -86,12 +86,6 @@ impl Messenger {
         matches!(self.peer_named(who), Ok(Some(peer)) if peer.is_known)
     }
 
-    /// Returns `true` if a known user's program spoke peer protocol 1 at the last contact since
-    /// this messenger started. See [`Event::ContactOutdated`].
-    pub fn is_outdated(&self, account: &AccountId) -> bool {
-        self.inner.context.events.is_outdated(account)
-    }
-
     /// Returns `true` if the directory did not know a user any more at the last attempt to deliver.
     /// See [`Event::ContactGone`].
     pub fn is_gone(&self, account: &AccountId) -> bool {

@@ -22,10 +22,6 @@ pub(crate) const MAX_MESSAGE_BYTES: usize = 1024 * 1024;
 pub(crate) const MAX_SEQUENCE: u64 = 1 << 48;
 /// Version of the protocol between messengers.
 pub(crate) const PROTOCOL_VERSION: u32 = 2;
-/// Earlier version of these calls, which is recognised but not spoken.
-pub(crate) const OUTDATED_VERSION: u32 = 1;
-/// Text with which a program of that version refuses our calls. It has no other way to name it.
-pub(crate) const OUTDATED_REFUSAL: &str = "this program speaks version 1";
 
 /// Sender of an envelope.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,8 +1,7 @@
 //! Events that a messenger reports to its program.
 
-use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use telegraph_proto::account::{AccountId, Username};
 use tokio::sync::mpsc;
@@ -65,12 +64,6 @@ pub enum Event {
     /// The subscriber fell behind by 65,536 events, and this number of later events was lost. The
     /// store contains the changes that they reported.
     Missed(u64),
-    /// The program of a known user speaks peer protocol 1. Messages in both directions stay pending
-    /// until it is updated. Sent once to each subscriber, including later ones while it holds.
-    ContactOutdated {
-        /// Contact whose program needs an update.
-        with: Correspondent,
-    },
     /// The directory no longer knows a contact, whose account was deleted or lost. Messages
     /// stay pending, in case it returns.
     ContactGone {
@@ -106,8 +99,6 @@ struct SubscriberState {
 #[derive(Debug, Default)]
 pub(crate) struct Events {
     subscribers: Mutex<Vec<Subscriber>>,
-    /// Known users who speak peer protocol 1. Locked before `subscribers`.
-    outdated: Mutex<HashMap<AccountId, Correspondent>>,
 }
 
 #[derive(Debug)]
@@ -158,33 +149,8 @@ impl Events {
         let (sender, queue) = mpsc::channel(CAPACITY);
         let state = Arc::new(SubscriberState::default());
         let subscriber = Subscriber { queue: sender, state: state.clone() };
-        // Deliveries begin before a program can subscribe.
-        let outdated = self.outdated();
-        for with in outdated.values().cloned() {
-            subscriber.send(&Event::ContactOutdated { with });
-        }
         self.subscribers.lock().unwrap_or_else(PoisonError::into_inner).push(subscriber);
         EventStream { queue, state }
-    }
-
-    /// Records that a known user speaks peer protocol 1, and reports it if that is new.
-    pub(crate) fn set_outdated(&self, with: Correspondent) {
-        let mut outdated = self.outdated();
-        if outdated.insert(with.account_id, with.clone()).is_none() {
-            self.send(&Event::ContactOutdated { with });
-        }
-    }
-
-    pub(crate) fn clear_outdated(&self, account: &AccountId) {
-        self.outdated().remove(account);
-    }
-
-    pub(crate) fn is_outdated(&self, account: &AccountId) -> bool {
-        self.outdated().contains_key(account)
-    }
-
-    fn outdated(&self) -> MutexGuard<'_, HashMap<AccountId, Correspondent>> {
-        self.outdated.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -27,8 +27,7 @@ pub struct KeyCheckpoint {
     pub checkpoint: Base64,
     /// Encoded `SignedRoster`; empty if there is none.
     pub roster: Base64,
-    /// Recent checkpoints of other managers on the roster. Older managers pass none on.
-    #[serde(default)]
+    /// Recent checkpoints of other managers on the roster.
     pub others: Vec<Base64>,
 }
 

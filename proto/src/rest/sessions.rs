@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Value of `reason` in a problem of the kind `session-ended` or `unauthenticated`. Older managers
-/// leave it out.
+/// Value of `reason` in a problem of the kind `session-ended` or `unauthenticated`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

@@ -34,7 +34,7 @@ impl HistoryPrinter {
         }
         let mut is_first = true;
         loop {
-            let response = executor.read(request.clone()).await?;
+            let response = executor.request(&request.clone().into()).await?;
             let Response::Messages(Messages { messages, more_unread, .. }) = &response else {
                 return Ok(());
             };
@@ -118,8 +118,9 @@ impl HistoryPrinter {
                 output::note(&t!("more-newer", number = format!("{}{flag}", last.number)));
             }
             let page = HistoryPage::Before(first.number);
-            let older = Read { with, page, limit: Some(1), peek: None, by_time };
-            if let Ok(Response::Messages(Messages { messages, .. })) = executor.read(older).await
+            let older = Read { with, page, limit: Some(1), by_time };
+            let response = executor.request(&older.into()).await;
+            if let Ok(Response::Messages(Messages { messages, .. })) = response
                 && !messages.is_empty()
             {
                 output::note(&t!("more-older", number = format!("{}{flag}", first.number)));

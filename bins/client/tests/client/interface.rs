@@ -94,6 +94,9 @@ async fn wrong_requests_get_a_code_and_subscribers_leave_room_for_commands() {
     ] {
         assert_eq!(socket.ask(request)["err"]["code"], code);
     }
+    let peeked = socket.ask(json!({ "command": "read", "peek": false }));
+    assert_eq!(peeked["err"]["code"], "error-request");
+    assert!(peeked["err"]["message"].as_str().unwrap().contains("unknown field `peek`"));
     let mut subscribers = Vec::new();
     for _ in 0..40 {
         let mut socket = Socket::of(&alice);
@@ -102,6 +105,16 @@ async fn wrong_requests_get_a_code_and_subscribers_leave_room_for_commands() {
     assert_eq!(subscribers[39].0["err"]["code"], "error-subscribers");
     assert_eq!(code(&alice.does(&["status"])), 0);
     assert_eq!(code(&alice.does(&["read", "--receipts", "off"])), 5, "`run` would send them");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_reply_to_send_has_the_key_reason_even_if_there_is_none() {
+    let (site, _manager) = Site::running().await;
+    let (alice, bob) = two(&site);
+    let _running = bob.run_with(&["--peek"]);
+
+    let sent = program::json(&alice.does(&["send", "bob", "hello", "--json"]));
+    assert_eq!(sent.get("reason"), Some(&Value::Null), "{sent}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

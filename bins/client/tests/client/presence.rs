@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use telegraph_sdk::client::Client;
 use telegraph_sdk::event::ClientEvent;
-use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::session::SessionState;
 use telegraph_service::Manager;
@@ -154,7 +153,7 @@ async fn whoami_says_what_the_managers_say_of_the_session() {
     laptop.login(Some(&name("alice")), &password(PASSWORD)).await.unwrap();
     let SessionState::Over { why } = state(&alice).await else { panic!("not over") };
     assert!(why.contains("replaced by a newer login on another device, the laptop"), "{why}");
-    assert!(ManagerError::SessionEnded(why).is_replaced());
+    assert!(alice.managers().end_reason().unwrap().is_replaced());
     assert!(!alice.whoami_confirmed().await.unwrap().logged_in);
 
     manager.halt().await;

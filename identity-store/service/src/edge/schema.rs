@@ -81,8 +81,6 @@ pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map
                         ended-by-operator, password-changed, replaced, superseded, \
                         account-deleted or other.",
     });
-    // Only older managers leave it out.
-    schemas["Heartbeat"]["properties"]["address_sequence"]["type"] = "integer".into();
     // Empty without relays.
     schemas["Relays"]["properties"]["public_key"]["minLength"] = 0.into();
     schemas

@@ -42,10 +42,8 @@ pub struct Imported {
     pub messages: u64,
     pub files: u64,
     /// Number of messages here that took an edit, a deletion, a reaction or a stage.
-    #[serde(default)]
     pub changed: u64,
     /// Number of messages here that keep another text or reaction than the export has.
-    #[serde(default)]
     pub kept: u64,
     /// Number of the newest message that was here before. The imported ones have higher numbers.
     pub after: Option<u64>,

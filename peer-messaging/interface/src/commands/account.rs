@@ -139,7 +139,6 @@ entries!(
         account_id: Option<String>,
         recovery_code: String,
         /// Command with which a new profile recovers the account. Keep it with the code.
-        #[serde(default)]
         recovery_command: String,
     ) -> String {
         with_code(&t!("enrolled", username), recovery_code, recovery_command)
@@ -147,9 +146,8 @@ entries!(
 
     fn Recovered(
         recovery_code: String,
-        #[serde(default)] new_key: bool,
+        new_key: bool,
         /// Command with which a new profile recovers the account. Keep it with the code.
-        #[serde(default)]
         recovery_command: String,
     ) -> String {
         let key = if *new_key { t!("recovered-new-key") } else { t!("recovered-same-key") };

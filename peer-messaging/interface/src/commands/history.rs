@@ -31,10 +31,6 @@ entries!(
         #[serde(default)] page: HistoryPage,
         /// Maximum number of messages: 50 unless given, 1,000 at most.
         limit: Option<u32>,
-        /// Deprecated: use `page` and `shown`. If given, the default page is the newest; if false,
-        /// its messages are marked as shown at once.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        peek: Option<bool>,
         /// If true, pages go by time instead of by number. The two differ after an import.
         #[serde(skip_serializing_if = "Option::is_none")]
         by_time: Option<bool>,
@@ -66,14 +62,10 @@ entries!(
         };
         if let (HistoryPage::Next, Some(oldest), Some(first)) = (page, oldest, messages.first())
             && order.place(oldest) < order.place(first.number)
-            && peek.is_none()
         {
             messages = part(Page::From(oldest)).await?;
         }
         let here = messages.iter().filter(|message| is_unread(message)).count() as u64;
-        if peek == Some(false) {
-            messenger.mark_shown(messages.iter().map(|it| it.number).collect::<Vec<_>>()).await?;
-        }
         let warnings = keys::of_messages(&messenger, &messages).await;
         let messages = messages.iter().map(|it| MessageRow::explained(&messenger, it)).collect();
         Ok(Messages { messages, more_unread: unread.saturating_sub(here), warnings }.into())

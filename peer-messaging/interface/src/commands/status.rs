@@ -236,9 +236,7 @@ impl SendStatus {
         match &self.progress.cause {
             _ if self.done => 0,
             Some(cause) if cause.code == "not-accepted" => error::NOT_ACCEPTED,
-            Some(cause) if ["contact-outdated", "contact-gone"].contains(&&*cause.code) => {
-                error::TEMPORARY
-            }
+            Some(cause) if cause.code == "contact-gone" => error::TEMPORARY,
             None if self.progress.stage != "cancelled" => error::TEMPORARY,
             _ => error::ERROR,
         }

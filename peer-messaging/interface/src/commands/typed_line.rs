@@ -82,7 +82,6 @@ impl<'a> TypedLine<'a> {
                 with: rest.map(Into::into),
                 page: HistoryPage::Next,
                 limit: Some(READ_LIMIT),
-                peek: None,
                 by_time: Some(true),
             })),
             ("reply", _, Some((MessageRef::Number(number), text))) => Self::Reply(number, text),

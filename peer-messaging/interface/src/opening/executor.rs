@@ -18,7 +18,6 @@ use tokio::sync::broadcast::error::TryRecvError;
 use tokio::time::timeout;
 
 use crate::commands::arguments::{MessageRef, TargetStage};
-use crate::commands::history::{HistoryPage, Read};
 use crate::commands::messages::Outgoing;
 use crate::commands::status::ShowStatus;
 use crate::commands::{Request, Response, perform};
@@ -186,20 +185,6 @@ impl Executor {
     /// Performs a request that must not, or need not, be repeated.
     pub async fn request(&self, request: &Request) -> Result<Response, CommandError> {
         self.attempt(request).await.unwrap_or_else(|error| Err(no_response(&error)))
-    }
-
-    /// Requests a page, also from an older program, which knows neither `after` nor `by_time`.
-    pub async fn read(&self, read: Read) -> Result<Response, CommandError> {
-        let page = match read.page {
-            HistoryPage::After(number) => HistoryPage::From(number.saturating_add(1)),
-            page => page,
-        };
-        match self.request(&read.clone().into()).await {
-            Err(error) if error.phrase.code == "error-request" => {
-                self.request(&Read { page, by_time: None, ..read }.into()).await
-            }
-            outcome => outcome,
-        }
     }
 
     /// Performs the request here, or sends it to the process that holds the profile. Fails when

@@ -15,8 +15,7 @@ use crate::text::language::{Phrase, phrase, t};
 const AWAY: &str = "obstacle-away";
 
 /// Ways on which others reach this client.
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Reach {
     /// `direct` if nothing speaks against it, `local` in the private network of the managers,
     /// `relayed`, `unreachable`, `hidden` or `offline`.
@@ -52,11 +51,10 @@ impl Reach {
         Self { reach: reach.into(), relay: client.uses_relay(), homes: homes.collect() }
     }
 
-    /// Returns labels and values. An older program has reported none.
+    /// Returns labels and values.
     pub fn rows(&self) -> Vec<(String, String)> {
         let home = |it: &HomeRow| t!("relay-home", address = it.address, connected = it.connected);
         let relay = match &*self.reach {
-            "" => return Vec::new(),
             _ if !self.relay => t!("off"),
             "offline" | "hidden" => t!("on"),
             _ if self.homes.is_empty() => t!("relay-none"),

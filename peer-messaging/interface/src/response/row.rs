@@ -28,7 +28,6 @@ pub struct MessageRow {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nickname: Option<String>,
     /// True while the contact was neither answered nor accepted.
-    #[serde(default)]
     pub stranger: bool,
     /// `in` or `out`.
     pub direction: String,
@@ -91,7 +90,7 @@ pub struct Progress {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// Reason with the code `not-accepted`, `held-blocked`, `held-key-changed`, `imported-unsent`,
-    /// `contact-outdated`, `contact-gone` or `refused`.
+    /// `contact-gone` or `refused`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<Phrase>,
     /// Reason why the last attempt has failed: `obstacle-away`, `obstacle-no-relay`,
@@ -358,17 +357,16 @@ impl Progress {
         Self { stage: stage.to_owned(), reason, cause, obstacle: None }
     }
 
-    /// Adds the reason of a message that is pending because `who` is outdated, gone or not reached.
+    /// Adds the reason of a message that is pending because `who` is gone or not reached.
     pub(crate) fn explained(self, messenger: &Messenger, who: &Correspondent) -> Self {
-        let cause = match &who.account_id {
-            _ if self.stage != "pending" => return self,
-            it if messenger.is_gone(it) => phrase!("contact-gone", who),
-            it if messenger.is_outdated(it) => phrase!("contact-outdated", who),
-            _ => {
-                let obstacle = reach::obstacle(messenger, who).map(Box::new);
-                return Self { obstacle, ..self };
-            }
-        };
+        if self.stage != "pending" {
+            return self;
+        }
+        if !messenger.is_gone(&who.account_id) {
+            let obstacle = reach::obstacle(messenger, who).map(Box::new);
+            return Self { obstacle, ..self };
+        }
+        let cause = phrase!("contact-gone", who);
         Self { reason: Some(cause.english()), cause: Some(cause), ..self }
     }
 }

@@ -18,7 +18,7 @@ pub use crate::view::journal::updates;
 pub struct EventRow {
     /// With a cursor: `added`, `stage`, `edited`, `deleted`, `reacted`, `removed`, `file` or
     /// `conversation`. Without: `typing`, `transfer` (progress of a file), `store-waiting`,
-    /// `store-well`, `contact-outdated`, or a state of the client such as `managers-away`.
+    /// `store-well`, `contact-gone`, or a state of the client such as `managers-away`.
     event: &'static str,
     /// Position from which `subscribe` resumes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -32,7 +32,7 @@ pub struct EventRow {
     /// Conversation as it is now.
     #[serde(skip_serializing_if = "Option::is_none")]
     conversation: Option<ConversationRow>,
-    /// Contact who is typing, has a new key, or whose program is outdated.
+    /// Contact who is typing, has a new key, or is gone.
     #[serde(skip_serializing_if = "Option::is_none")]
     with: Option<String>,
     /// Description of a state of the client, in English.
@@ -54,11 +54,6 @@ pub(crate) fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'stat
                     },
                     Event::ContactGone { with } => EventRow {
                         event: "contact-gone",
-                        with: Some(with.to_string()),
-                        ..EventRow::default()
-                    },
-                    Event::ContactOutdated { with } => EventRow {
-                        event: "contact-outdated",
                         with: Some(with.to_string()),
                         ..EventRow::default()
                     },

@@ -45,8 +45,6 @@ pub struct Timeline {
     pub has_newer: bool,
     /// Whether messages are left out, because their sender is not accepted.
     pub is_concealed: bool,
-    /// Whether the program of the other user is too old to exchange messages with.
-    pub is_outdated: bool,
     /// Whether the managers no longer know the other user.
     pub is_gone: bool,
     /// Kind of the last connection with the other user.
@@ -91,7 +89,6 @@ impl Timeline {
         reveals: bool,
     ) -> Result<Self, MessengerError> {
         let conversation = messenger.conversation(whom).await?;
-        let is_outdated = messenger.is_outdated(&conversation.with.account_id);
         let path = reach::path(messenger, &conversation.with);
         let obstacle = reach::obstacle(messenger, &conversation.with).filter(reach::needs_remedy);
         let (is_gone, order) =
@@ -131,7 +128,6 @@ impl Timeline {
             has_older,
             has_newer,
             is_concealed,
-            is_outdated,
             is_gone,
             path,
             obstacle,
@@ -174,8 +170,8 @@ impl Timeline {
             _ if self.is_gone => String::new(),
             Availability::Offline { .. } => t!("ui-peer-offline", who),
             _ if !self.is_stalled() => return None,
-            _ if let (Some(why), false) = (&self.obstacle, self.is_outdated) => why.to_string(),
-            _ if with.awaits_acceptance || self.is_outdated => String::new(),
+            _ if let Some(why) = &self.obstacle => why.to_string(),
+            _ if with.awaits_acceptance => String::new(),
             _ => t!("ui-peer-unreachable", who),
         };
         Some(format!("{} {why}", t!("ui-waiting", count)))

@@ -128,8 +128,6 @@ fn standing(timeline: &Timeline) -> Markup {
             }
         } @else if timeline.is_gone {
             p #gone .banner role="status" { (t!("contact-gone", who)) }
-        } @else if timeline.is_outdated {
-            p #outdated .banner role="status" { (t!("contact-outdated", who)) }
         } @else if with.awaits_acceptance {
             p .banner { (t!("not-accepted", who)) }
         }

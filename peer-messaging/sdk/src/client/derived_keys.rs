@@ -53,18 +53,46 @@ mod tests {
     use crate::error::ClientError;
     use crate::options::Options;
 
+    fn open(cluster: &Cluster, profile: &str) -> Client {
+        let options = Options {
+            managers: cluster.addresses(),
+            trust: Some(crate::trust::Trust::Authority(cluster.ca_pem().to_vec())),
+            timeout: std::time::Duration::from_secs(300),
+            ..Options::new(cluster.directory().join(profile))
+        };
+        Client::open(options).unwrap()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_account_made_with_a_byte_order_mark_opens_with_its_file_and_then_without_it() {
+        let cluster = Cluster::start(1).await.unwrap();
+        let client = |profile| open(&cluster, profile);
+        let mark = Username::parse("mark").unwrap();
+        let marked = Password::legacy("\u{feff}correct horse");
+        client("home").register(&mark, &marked).await.unwrap();
+        client("laptop").login(Some(&mark), &marked).await.unwrap();
+
+        let file = cluster.directory().join("password");
+        std::fs::write(&file, "\u{feff}correct horse\r\n").unwrap();
+        let saved = Password::from_file(&file).unwrap();
+        client("home").unlock(&saved).await.unwrap();
+        client("home").login(None, &saved).await.unwrap();
+
+        // The login has renewed the account. The laptop's vault is still sealed with the mark.
+        for profile in ["home", "laptop"] {
+            client(profile).unlock(&saved).await.unwrap();
+            client(profile).login(None, &saved).await.unwrap();
+            client(profile).unlock(&saved).await.unwrap();
+        }
+        let typed = Password::new("correct horse").unwrap();
+        client("home").unlock(&typed).await.unwrap();
+        client("new").login(Some(&mark), &typed).await.unwrap();
+    }
+
     #[tokio::test(flavor = "multi_thread")]
     async fn an_account_of_old_opens_as_it_was_typed_and_after_a_login_from_every_keyboard() {
         let cluster = Cluster::start(1).await.unwrap();
-        let client = |profile: &str| {
-            let options = Options {
-                managers: cluster.addresses(),
-                trust: Some(crate::trust::Trust::Authority(cluster.ca_pem().to_vec())),
-                timeout: std::time::Duration::from_secs(300),
-                ..Options::new(cluster.directory().join(profile))
-            };
-            Client::open(options).unwrap()
-        };
+        let client = |profile| open(&cluster, profile);
         let nina = Username::parse("nina").unwrap();
         let (decomposed, composed) = ("contrasen\u{303}a-larga", "contrase\u{f1}a-larga");
         let typed = Password::new(decomposed).unwrap();
@@ -82,16 +110,5 @@ mod tests {
         client("three").login(Some(&nina), &Password::legacy(composed)).await.unwrap();
         let old = client("four").login(Some(&nina), &Password::legacy(decomposed)).await;
         assert_eq!(old.unwrap_err().exit_code(), 6);
-
-        // A file with a byte order mark keeps working, also for earlier versions.
-        let (mark, saved) = (Username::parse("mark").unwrap(), "\u{feff}correct horse");
-        client("mark").register(&mark, &Password::legacy(saved)).await.unwrap();
-        let file = cluster.directory().join("password");
-        std::fs::write(&file, format!("{saved}\r\n")).unwrap();
-        let password = Password::from_file(&file).unwrap();
-        client("mark").login(None, &password).await.unwrap();
-        client("mark").unlock(&password).await.unwrap();
-        let bare = client("mark").unlock(&Password::new("correct horse").unwrap()).await;
-        assert!(matches!(bare, Err(ClientError::WrongPassword)), "the login has changed it");
     }
 }

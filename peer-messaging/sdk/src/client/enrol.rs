@@ -154,8 +154,6 @@ impl Client {
                 reply = self.managers().login_with_handovers(&request).await;
                 renewed.get_or_insert(std::mem::replace(&mut derived, earlier));
             }
-            // Earlier versions could no longer log in with a file whose mark was dropped.
-            let renewed = renewed.filter(|_| password.bare() == password.expose());
             let opened = reply.map_err(ClientError::from).and_then(|(reply, chain)| {
                 let account =
                     self.open_after_login(&state, cluster_id, &username, &derived, &reply, &chain);

@@ -1,7 +1,6 @@
 mod key_index;
 mod key_log;
 mod rosters;
-mod sessions;
 mod stand_ins;
 
 use telegraph_proto::account::PublicKey;

@@ -125,7 +125,7 @@ impl HeartbeatTask {
     ) -> Result<(), LeaseError> {
         let own = self.statement.as_ref().map(|statement| statement.sequence);
         let (Some(address), Some(own)) = (*self.announced.borrow(), own) else { return Ok(()) };
-        if on_record.is_none_or(|number| number == own) {
+        if on_record == Some(own) {
             self.second_program_answers = false;
             return Ok(());
         }

@@ -24,7 +24,6 @@ pub struct PeerRow {
     /// RFC 3339.
     pub last_seen: Option<String>,
     /// True for the account that sent the request.
-    #[serde(default)]
     pub you: bool,
 }
 

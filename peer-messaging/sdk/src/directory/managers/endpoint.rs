@@ -313,7 +313,7 @@ async fn read<T: DeserializeOwned>(
     }
     Err(match classify(problem(status, &body), retry_after) {
         AttemptError::Final(ManagerError::SessionEnded(why)) => {
-            AttemptError::SessionOver(end_reason(&body, &why), why)
+            AttemptError::SessionOver(end_reason(&body), why)
         }
         other => other,
     })

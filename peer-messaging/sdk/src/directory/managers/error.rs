@@ -94,16 +94,6 @@ fn advice_on_trust(reason: &str) -> &'static str {
     }
 }
 
-/// Text in the managers' reason for a session that was replaced by one of another device.
-const REPLACED: &str = "replaced by a newer login";
-/// Text in the managers' reason for a session that a recovery, or another session, has ended so.
-const NEW_PASSWORD: &str = "the password was changed";
-/// Text in the managers' reason for a session that was unused for too long.
-const EXPIRED: &str = "it expired at";
-
-/// Text in the managers' reason for a session of which they have no record.
-const UNKNOWN: &str = "the session has expired, or its account was deleted";
-
 /// Text in the answer of managers that have lost all their data since a session was opened.
 const SET_UP_ANEW: &str = "the server was set up anew";
 
@@ -117,30 +107,16 @@ pub const LOST_BY_RESTORE: &str = "the server was restored from a backup, and no
     key: `telegraph recover` or `telegraph recover --new-key`, with the former recovery code and \
     this profile's password. If you have set a password on another device, log in with that one";
 
-/// Returns the reason in the body of a refusal. Only older managers are judged by their sentence.
-pub(crate) fn end_reason(body: &[u8], sentence: &str) -> EndReason {
+/// Returns the reason in the body of a refusal.
+pub(crate) fn end_reason(body: &[u8]) -> EndReason {
     #[derive(serde::Deserialize)]
     struct Coded {
         reason: EndReason,
     }
-    match serde_json::from_slice(body) {
-        Ok(Coded { reason }) => reason,
-        Err(_) if sentence.contains(REPLACED) => EndReason::Replaced,
-        Err(_) if sentence.contains(NEW_PASSWORD) => EndReason::PasswordChanged,
-        Err(_) if sentence.contains(EXPIRED) => EndReason::Expired,
-        Err(_) if sentence.contains(UNKNOWN) => EndReason::Unknown,
-        Err(_) => EndReason::Other,
-    }
+    serde_json::from_slice(body).map_or(EndReason::Other, |Coded { reason }| reason)
 }
 
 impl ManagerError {
-    /// Returns `true` if the session is over because the user continued on another device.
-    /// This goes by the text; `ManagerClient::end_reason` has the managers' code.
-    pub fn is_replaced(&self) -> bool {
-        let Self::SessionEnded(why) = self else { return false };
-        end_reason(&[], why).is_replaced()
-    }
-
     /// Returns `true` if the server at this address is not a manager that this client could use,
     /// and will not become one soon.
     pub(crate) fn is_lasting(&self) -> bool {
@@ -237,12 +213,10 @@ mod tests {
     }
 
     #[test]
-    fn a_code_outranks_the_sentence_which_only_older_managers_need() {
-        let expired = "the session is over, it expired at noon: log in again";
-        assert_eq!(end_reason(br#"{"reason":"revoked"}"#, expired), EndReason::Revoked);
-        assert_eq!(end_reason(br#"{"reason":"a-later-one"}"#, expired), EndReason::Other);
-        assert_eq!(end_reason(b"{}", expired), EndReason::Expired);
-        assert_eq!(end_reason(b"{}", "the session is over, you logged out"), EndReason::Other);
+    fn a_session_that_ends_without_a_known_reason_ends_for_another_one() {
+        assert_eq!(end_reason(br#"{"reason":"revoked"}"#), EndReason::Revoked);
+        assert_eq!(end_reason(br#"{"reason":"a-later-one"}"#), EndReason::Other);
+        assert_eq!(end_reason(b"{}"), EndReason::Other);
     }
 
     #[test]

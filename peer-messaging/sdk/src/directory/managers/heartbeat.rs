@@ -15,7 +15,7 @@ use crate::directory::managers::pulse::{MAX_INTERVAL, MAX_WATCHED, Pulse};
 struct Renewed {
     #[serde(flatten)]
     heartbeat: rest::Heartbeat,
-    /// Absent from older managers.
+    /// `None` while the manager reaches no leader.
     revision: Option<u64>,
     keys: Option<rest::KeyNews>,
 }

@@ -34,7 +34,6 @@ impl ManagerClient {
         struct Admitted {
             #[serde(flatten)]
             logged_in: rest::LoggedIn,
-            #[serde(default)]
             handovers: rest::Base64,
         }
         let mut key = [0; 16];

@@ -84,8 +84,6 @@ impl ManagerClient {
         let mut call = Call { key, token, ..Self::write_call("login", &login)? };
         call.path.push("resume".into());
         match self.send::<LoggedIn>(&call).await {
-            // Older managers lack the route, and a plain login could evict a newer device.
-            Err(AttemptError::Final(ManagerError::NotFound(_))) => {}
             Ok(new) if owner().is_some_and(|it| it.adopt(&refusal.token, &new)) => {
                 self.set_token(Some(new.token))
             }

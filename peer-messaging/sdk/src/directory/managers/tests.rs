@@ -231,6 +231,16 @@ fn cluster_of(node_id: u64, voters: u32, others: &[&str]) -> rest::Cluster {
     }
 }
 
+/// Returns the body of a reply to `GET /cluster`.
+fn described(cluster: &rest::Cluster) -> String {
+    let mut message = serde_json::json!(cluster);
+    message["registration"] = "closed".into();
+    message["key_log"] = false.into();
+    message["published"] = false.into();
+    message["roster"] = "".into();
+    serde_json::json!({ "message": message, "status": 200 }).to_string()
+}
+
 /// Starts a manager that claims to be `node_id` of `voters`, and names `others` as managers.
 async fn one_of(ca: &Authority, node_id: u64, voters: u32, others: &[&str]) -> MockManager {
     let cluster = cluster_of(node_id, voters, others);
@@ -247,7 +257,7 @@ async fn one_of(ca: &Authority, node_id: u64, voters: u32, others: &[&str]) -> M
         term: 1,
         index: 1,
     };
-    let cluster = serde_json::json!({ "message": cluster, "status": 200 }).to_string();
+    let cluster = described(&cluster);
     let peer = serde_json::json!({ "message": peer, "status": 200 }).to_string();
     manager(ca, Behaviour::Says(cluster, peer)).await
 }
@@ -450,7 +460,7 @@ async fn authorities_that_a_trusted_manager_names_are_kept_and_those_of_stranger
             instance_id: String::new(),
             authorities: named.clone(),
         };
-        let cluster = serde_json::json!({ "message": cluster, "status": 200 }).to_string();
+        let cluster = described(&cluster);
         let first = manager(&old, Behaviour::Says(cluster, DONE.into())).await;
         for trust in
             [Trust::Authority(old.pem.clone()), Trust::Fingerprint(Sha256::digest(&old.der).into())]
@@ -483,11 +493,11 @@ async fn authorities_that_a_trusted_manager_names_are_kept_and_those_of_stranger
 pub(crate) async fn naming(peers: &[rest::Peer], only: Option<usize>) -> ManagerClient {
     let (ca, mut addresses) = (authority(), Vec::new());
     for (node_id, peer) in (1..).zip(peers) {
-        let cluster = serde_json::json!({ "message": cluster_of(node_id, 3, &[]), "status": 200 });
+        let cluster = described(&cluster_of(node_id, 3, &[]));
         let peer = serde_json::json!({ "message": peer, "status": 200 }).to_string();
         let behaviour = match only {
-            Some(number) => Behaviour::SaysOnce(cluster.to_string(), peer, number),
-            None => Behaviour::Says(cluster.to_string(), peer),
+            Some(number) => Behaviour::SaysOnce(cluster, peer, number),
+            None => Behaviour::Says(cluster, peer),
         };
         addresses.push(manager(&ca, behaviour).await.address);
     }

@@ -126,12 +126,14 @@ impl StandIn {
             ["cluster"] => json!({
                 "cluster_id": hex::encode(CLUSTER), "node_id": node_id, "leader": 1, "voters": 3,
                 "managers": [], "version": "", "authorities": self.authorities, "roster": roster,
+                "registration": "open", "key_log": false, "published": false,
             }),
             ["register"] => json!({"account_id": ""}),
             ["users", name] => self.users.get(name)?.clone(),
             ["handovers", _] => json!({"handovers": Base64(self.handovers.clone())}),
             ["keys", "checkpoint"] => {
-                json!({"checkpoint": Base64(self.checkpoint()?.encode()), "roster": roster})
+                let checkpoint = Base64(self.checkpoint()?.encode());
+                json!({"checkpoint": checkpoint, "roster": roster, "others": []})
             }
             ["keys?from", from] if from.parse().ok() != self.cut => {
                 self.asked.push(from.parse().ok()?);
@@ -150,16 +152,11 @@ async fn serve(stream: TcpStream, node_id: u8, stand_in: Arc<Mutex<StandIn>>) ->
     stream.read_buf(&mut request).await.ok()?;
     let path = str::from_utf8(&request).ok()?.split(' ').nth(1)?;
     let message = stand_in.lock().unwrap().answer(node_id, path);
-    let (status, kind, detail) = match path {
-        _ if message.is_some() => (200, "", ""),
-        "/account" => (401, "session-ended", "it expired at noon"),
-        "/login" => (403, "forbidden", "a newer device would be logged out"),
-        _ => (404, "not-found", ""),
-    };
+    let status = if message.is_some() { 200 } else { 404 };
     let body = match message {
         Some(message) => json!({"message": message, "status": status}),
         None => json!({
-            "type": kind, "title": "", "status": status, "detail": detail, "request_id": "",
+            "type": "not-found", "title": "", "status": status, "detail": "", "request_id": "",
         }),
     };
     let reply = format!("HTTP/1.1 {status} X\r\nconnection: close\r\n\r\n{body}");
