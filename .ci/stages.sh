@@ -340,12 +340,29 @@ stage_stored_data() {
   ALL_RELEASES=1 cargo test --locked --test compatibility -- --include-ignored stored:: --skip a_release_is_recorded
 }
 
-need_releases() {
+need_history() {
   [[ $(git rev-parse --is-shallow-repository) == false ]] || missing "the history: git fetch --unshallow"
+}
+
+need_releases() {
+  need_history
   need faketime faketime
   need curl curl
   need_nemesis
   need_programs
+}
+
+# The pages and examples of the last release, with the present crates and programs.
+stage_previous_manual() {
+  need_compiler
+  need_history
+  need curl curl
+  need jq jq
+  need patch patch
+  need python3 python3
+  need age-keygen age
+  need sqlite3 sqlite3
+  tests/compatibility/manual.sh
 }
 
 # Rolling upgrades from the last release, and rollbacks to it.

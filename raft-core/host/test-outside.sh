@@ -3,14 +3,17 @@
 # 8000 to 8004, and for `git` a Docker engine without a stack, image or volume named after `seats`.
 #
 #   raft-core/host/test-outside.sh [git] [packages] [callers] [proxy] [floats] [ledger]     all by default
+#   PAGES=DIR raft-core/host/test-outside.sh [clone] [guide]     for the pages of another release
 #
 # `git` and `packages` name the source of the crates; only `git` goes on to Docker Swarm. `callers` runs
 # a generated Python client through KILLS (50) kills of the leader, and then schemathesis. `proxy`
 # runs Python, Java and Node behind nginx. `floats` builds a service without the workspace's features.
 # `ledger` follows EXISTING.md, and takes its example with ROWS (a million) through the loss of disks.
+# `clone` follows the tutorial with the work tree, and `guide` EXISTING.md with the `ledger` in PATH.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+pages=${PAGES:-$root}
 scratch=$(mktemp -d) has_stack='' has_swarm=''
 trap clean_up EXIT
 
@@ -92,6 +95,12 @@ test_packages() {
   sed '/^## .* Docker Swarm/,$d' raft-core-host/TUTORIAL.md | follow_tutorial
 }
 
+test_clone() {
+  ln -s "$root" telegraph
+  touch patches
+  sed '/^## .* Docker Swarm/,$d' "$pages/raft-core/host/TUTORIAL.md" | follow_tutorial
+}
+
 test_callers() {
   local tools=$target/tmp/host-callers
   if [[ ! -x $tools/bin/schemathesis ]]; then
@@ -128,6 +137,17 @@ BASH
   } | follow_tutorial
 }
 
+test_guide() {
+  mkdir guide
+  {
+    # shellcheck disable=SC2016 # The inner shell expands it.
+    echo 'trap '"'"'kill $(jobs -p) 2>/dev/null || true'"'"' EXIT'
+    awk '/^```/ { inside = $0 == "```sh"; next } inside' "$pages/raft-core/host/EXISTING.md"
+  } >guide.sh
+  (cd guide && timeout 600 bash -e ../guide.sh) | tee guide.log
+  [[ $(tail -n 1 guide.log) == 125 ]] || fail "the guide does not end with the restored balance"
+}
+
 test_ledger() {
   cp -r "$root"/raft-core/host/examples/ledger/{Cargo.toml,src} "$root/rustfmt.toml" .
   sed -i "s|path = \"[./]*\"|git = \"file://$root\"|" Cargo.toml
@@ -136,20 +156,14 @@ test_ledger() {
   outside RUSTC_WORKSPACE_WRAPPER="$root/.ci/clippy" sh -c 'cargo build --all-targets && cargo test'
   PATH=$PWD/target/debug:$PATH
 
-  mkdir guide drill
-  {
-    # shellcheck disable=SC2016 # The inner shell expands it.
-    echo 'trap '"'"'kill $(jobs -p) 2>/dev/null || true'"'"' EXIT'
-    awk '/^```/ { inside = $0 == "```sh"; next } inside' "$root/raft-core/host/EXISTING.md"
-  } >guide.sh
-  (cd guide && timeout 600 bash -e ../guide.sh) | tee guide.log
-  [[ $(tail -n 1 guide.log) == 125 ]] || fail "the guide does not end with the restored balance"
+  test_guide
+  mkdir drill
   (cd drill && timeout 2400 python3 -B "$root/raft-core/host/tests/ledger.py" "${ROWS:-1000000}")
 }
 
 (($#)) || set -- git floats ledger packages callers proxy
 for part; do
-  declare -F "test_$part" >/dev/null || fail "there is no part '$part'; give git, packages, callers, proxy, floats or ledger"
+  declare -F "test_$part" >/dev/null || fail "there is no part '$part'; the head of this script lists them"
   mkdir "$scratch/$part"
   cd "$scratch/$part"
   "test_$part"

@@ -100,6 +100,14 @@ pub fn built(binary: &str) -> PathBuf {
         return Path::new(&shipped).join(binary);
     }
 
+    // These are the examples of the last release, built on the present crates.
+    if let Some(examples) = std::env::var_os("EXAMPLES")
+        && let Some(example) = binary.strip_prefix("examples/")
+        && Path::new(&examples).join(example).exists()
+    {
+        return Path::new(&examples).join(example);
+    }
+
     let test = std::env::current_exe().expect("this test has a path");
     let directory = test.parent().and_then(Path::parent).expect("target/PROFILE/deps/TEST");
     BUILT.get_or_init(|| {

@@ -11,8 +11,8 @@ use telegraph_service::testing::{built, wait_until};
 
 const ENGLISH: &str = include_str!("../../../../README.md");
 const SPANISH: &str = include_str!("../../../../README.es.md");
-const ONE_MACHINE: &str = include_str!("../../../../docs/using/one-machine.md");
-const REST: &str = include_str!("../../../../docs/embedding/rest-api.md");
+const ONE_MACHINE: &str = "docs/using/one-machine.md";
+const REST: &str = "docs/embedding/rest-api.md";
 const HOST: &str = include_str!("../../../../raft-core/host/src/lib.rs");
 
 /// Maximum time of a command, even on a busy machine.
@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 
 #[test]
 fn the_commands_of_the_manual_deliver_a_message() {
-    let shown = run(block(ONE_MACHINE, "telegraph-manager serve"));
+    let shown = run(block(&page(ONE_MACHINE), "telegraph-manager serve"));
     let last = shown.lines().last().unwrap_or_default();
     assert!(last.contains("alice") && last.contains("Hello, Bob"), "{shown}");
 }
@@ -33,7 +33,8 @@ fn the_session_with_curl_makes_each_call_and_a_plain_password_is_explained() {
         call /login --json '{"username": "alice", "password": "x", "ip": "::1", "port": 1}' || :
         telegraph --profile alice rest-body login | jq '.password = "only for this example"' |
             call /login --json @- || :"#;
-    let session = [block(ONE_MACHINE, "telegraph-manager serve"), block(REST, "curl"), further];
+    let pages = [ONE_MACHINE, REST].map(page);
+    let session = [block(&pages[0], "telegraph-manager serve"), block(&pages[1], "curl"), further];
     let shown = run(&session.concat());
     assert_eq!(shown.matches(r#""status":200"#).count(), 4, "{shown}");
     assert!(shown.contains("heartbeat received") && shown.contains(r#""port":9002"#), "{shown}");
@@ -119,11 +120,18 @@ fn free_decades() -> [u32; 2] {
     std::array::from_fn(|_| free.next().expect("free ports"))
 }
 
-fn block(page: &'static str, with: &str) -> &'static str {
+/// Reads a page of today's manual, or of the one that `PAGES` names.
+fn page(path: &str) -> String {
+    let today = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+    let root = std::env::var_os("PAGES").unwrap_or(today.into());
+    fs::read_to_string(Path::new(&root).join(path)).expect(path)
+}
+
+fn block<'a>(page: &'a str, with: &str) -> &'a str {
     blocks(page).find(|block| block.contains(with)).expect(with)
 }
 
 /// Returns the contents of the fenced code blocks.
-fn blocks(page: &'static str) -> impl Iterator<Item = &'static str> {
+fn blocks(page: &str) -> impl Iterator<Item = &str> {
     page.split("```").skip(1).step_by(2).filter_map(|block| Some(block.split_once('\n')?.1))
 }
