@@ -40,7 +40,7 @@ pub struct NodeBuilder {
     services: Routes,
     environment: Environment,
     leader_priority: u8,
-    options: StartOptions,
+    pub(crate) options: StartOptions,
 }
 
 impl Node {
@@ -166,13 +166,6 @@ impl NodeBuilder {
     #[doc(hidden)]
     pub fn no_timers(mut self) -> NodeBuilder {
         self.options.no_timers = true;
-        self
-    }
-
-    /// Lets a new cluster begin with the rules of 0.1.1, which that release can then join and open,
-    /// until [`Node::finish_upgrade`]. Give it to all founders.
-    pub fn keep_old_rules(mut self, keep: bool) -> NodeBuilder {
-        self.options.keep_old_rules = keep;
         self
     }
 

@@ -8,7 +8,6 @@
 //!
 //! May use `error`, `identity`, `runtime`, `telemetry`, `transport`, `types`.
 
-pub(crate) mod abilities;
 pub(crate) mod client;
 pub(crate) mod refusals;
 pub(crate) mod registry;

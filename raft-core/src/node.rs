@@ -17,7 +17,6 @@
 
 pub(crate) mod backup;
 mod bootstrap;
-mod capabilities;
 mod disk_at_start;
 pub(crate) mod environment;
 mod formation;
@@ -46,7 +45,6 @@ mod start;
 mod stop;
 pub(crate) mod storage;
 mod strict_mode;
-mod support;
 mod upgrade;
 
 #[cfg(test)]
@@ -58,7 +56,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use raft_core_metrics::Family;
+use raft_core_metrics::{Family, Page};
 use raft_core_types::member::{ClusterId, Member, NodeId};
 use raft_core_types::position::Position;
 use raft_core_types::stop_reason::StopReason;
@@ -208,7 +206,7 @@ impl Node {
         }
         match engine.initialize(bootstrap::founders(members, &config.members)).await {
             Ok(()) => {
-                // Only this run of the node knows what all founders can apply.
+                // The caller is to find the present rules in force.
                 let settled = self.running.forward.proposer.founding.settled();
                 let _ = tokio::time::timeout(timeout.saturating_mul(3), settled).await;
                 Ok(())
@@ -369,6 +367,10 @@ impl Node {
     /// Counters, gauges and latencies in the Prometheus text format. All names begin with `raft_`.
     #[must_use]
     pub fn metrics(&self) -> String {
+        self.metrics_page().finish()
+    }
+
+    fn metrics_page(&self) -> Page {
         let running = &self.running;
         let in_flight = &running.forward.proposer.in_flight;
         let (load, limit, machine) = (in_flight.load(), in_flight.limit, running.machine.waiting());
@@ -395,7 +397,7 @@ impl Node {
     /// [your own exporter](crate::guide::recipes#metrics-in-your-own-exporter).
     #[must_use]
     pub fn metric_families(&self) -> Vec<Family> {
-        raft_core_metrics::families(&self.metrics())
+        self.metrics_page().into_families()
     }
 
     /// Stops the node at once, like a killed process: no leadership transfer, no flush. The data

@@ -23,13 +23,14 @@
 //! The test tools panic with an explanation if a test cannot continue. This module may change
 //! between versions more freely than the rest of the crate.
 
-// May use `config`, `error`, `node`, `runtime`, `state_machine`, `storage`,
+// May use `builder`, `config`, `error`, `node`, `runtime`, `state_machine`, `storage`,
 // `transport`, `typed`, `types`.
 
 mod cluster;
 mod history;
 mod memory_logs;
 mod network;
+mod old_rules;
 mod replay;
 mod schema;
 mod seed;
@@ -50,6 +51,8 @@ pub use crate::testing::history::anomaly::{Anomaly, Shown};
 pub use crate::testing::history::{Call, Done, History, Model, Summary};
 pub use crate::testing::memory_logs::MemoryLogs;
 pub use crate::testing::network::Network;
+#[doc(hidden)]
+pub use crate::testing::old_rules::keep_old_rules;
 pub use crate::testing::replay::{assert_replay, assert_replay_of};
 pub use crate::testing::schema::{assert_schema, assert_types};
 pub use crate::testing::seeded::{SeededRandom, ShiftedClock};

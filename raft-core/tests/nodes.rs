@@ -44,6 +44,7 @@ mod cluster {
     mod membership;
     mod metrics;
     mod no_space;
+    mod old_member;
     mod operator;
     mod promises;
     mod query_turns;

@@ -16,6 +16,7 @@ use identity_store::IdentityReader;
 use raft_core::Node;
 use raft_core::error::StopReason;
 use raft_core::membership::Role;
+use raft_core::metric::Family;
 use raft_core_discovery::Responder;
 use raft_core_net::descriptors;
 use raft_core_ops::admin::socket;
@@ -264,6 +265,11 @@ impl Manager {
     /// Returns the page of `/metrics`; `None` if the view cannot be read.
     pub fn metrics(&self) -> Option<String> {
         operations::render(&self.edge).ok()
+    }
+
+    /// Returns the same as values; none if the view cannot be read.
+    pub fn metric_families(&self) -> Vec<Family> {
+        operations::families(&self.edge).unwrap_or_default()
     }
 
     /// Waits until `/readyz` would succeed, or the manager stops. It does not wait for the voters

@@ -114,7 +114,6 @@ pub mod backups {}
 /// [runbook]: crate#other-documents
 /// [tenants]: crate::tenants
 /// [tutorial]: crate::tutorial
-/// [upgrading]: crate#other-documents
 ///
 #[doc = include_str!("../README.md")]
 pub mod reference {}
@@ -128,7 +127,6 @@ pub mod tenants {}
 /// [reference]: mod@crate::reference
 /// [runbook]: crate#other-documents
 /// [tenants]: crate::tenants
-/// [upgrading]: crate#other-documents
 ///
 #[doc = include_str!("../TUTORIAL.md")]
 #[cfg(not(doctest))] // Its program is the example `seats`, which other tests run.

@@ -164,7 +164,6 @@ impl HelloClient {
         };
         self.lock_unanswered().remove(&at);
         let mut heard = read(&reply, at)?;
-        self.members.abilities.record(heard.peer.member.id, &reply);
         if heard.peer.is(&self.formation_state.own) {
             let start = |caller: &proto::Caller| caller.start_nonce.clone();
             heard.is_copy = reply.caller.as_ref().map(start) != Some(start(&self.caller(0)));

@@ -15,13 +15,12 @@ use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use crate::error::CallerRejected;
-use crate::membership::abilities::Abilities;
 use crate::membership::refusals::Refusals;
 use crate::membership::registry::MemberRegistry;
 use crate::telemetry::metrics::{Metrics, Rpc};
 use crate::telemetry::observer::Observer;
 use crate::transport::channels::{Channels, MESSAGE_MAX_BYTES};
-use crate::transport::format::{FORMAT, check_reader};
+use crate::transport::format::{FORMAT, check_reader, check_rules};
 use crate::types::checked_types::CheckedTypes;
 
 /// Generated client of one node.
@@ -42,7 +41,6 @@ pub(crate) struct MemberClient {
     pub(crate) types: Option<Arc<CheckedTypes>>,
     /// Whether this node must stay a learner.
     pub(crate) never_votes: bool,
-    pub(crate) abilities: Arc<Abilities>,
     metrics: Arc<Metrics>,
 }
 
@@ -57,16 +55,7 @@ impl MemberClient {
     ) -> MemberClient {
         let refusals = Arc::new(Refusals::new(&observer.events, &registry));
         let (round_trips, metrics) = (watch::Sender::default(), Arc::clone(&observer.metrics));
-        MemberClient {
-            registry,
-            channels,
-            types,
-            refusals,
-            round_trips,
-            never_votes,
-            abilities: Arc::default(),
-            metrics,
-        }
+        MemberClient { registry, channels, types, refusals, round_trips, never_votes, metrics }
     }
 
     /// Returns a client for calls over the application's connection to a member; `None` for an
@@ -158,6 +147,7 @@ impl MemberClient {
         let recognised = self.registry.spawn_blocking(move || {
             registry.recognise(id, reply.caller.as_ref())?;
             check_reader(reply.oldest_readable_version, reply.newest_readable_version)?;
+            check_rules(id, reply.rules)?;
             types.map_or(Ok(()), |types| types.meet(id, &reply.schema))?;
             if let (Some(caller), Some(said)) = (&reply.caller, &reply.member) {
                 registry.record(caller, said.clone().into());
@@ -167,7 +157,6 @@ impl MemberClient {
         match recognised.await {
             Ok(Ok(reply)) => {
                 self.refusals.clear(id);
-                self.abilities.record(id, &reply);
                 Ok(reply)
             }
             Ok(Err(stranger)) => {

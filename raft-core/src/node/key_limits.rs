@@ -55,10 +55,6 @@ impl Node {
     /// The limits are replicated state. Call this on any member, or on all at each start: unchanged
     /// limits write nothing. Changed ones also apply to the keys in the table. `keep_for` must
     /// exceed the time for which a key is retried, including the timeout of `propose_once`.
-    ///
-    /// Before [`Node::finish_upgrade`], the first call needs an answer from every member, learners
-    /// included, and cannot be undone: a release without the table stops at this entry and refuses
-    /// later snapshots.
     pub async fn set_key_limits(
         &self,
         keys: u32,
@@ -75,10 +71,6 @@ impl Node {
         let in_force = [metrics.keys_limit.get(), metrics.keys_keep.get()];
         if in_force == [keys, keep_seconds].map(u64::from) {
             return Ok(());
-        }
-        if metrics.keys_limit.get() == 0 {
-            let errors = [KeyLimitsError::Outdated, KeyLimitsError::Unreachable];
-            self.check_all_support(|hello| hello.knows_key_limits, errors, deadline).await?;
         }
         let key_limits = Some(proto::KeyLimits { keys, keep_seconds });
         let session =

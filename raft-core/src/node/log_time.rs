@@ -17,8 +17,7 @@ impl Node {
     /// without commands. Use it to decide in a read whether something has expired. Unlike the
     /// time of commands, it can go back a little, but never behind the last applied entry.
     ///
-    /// It is `None` before a cluster's first command, and until this node has heard from a leader
-    /// that runs 0.1.1 or later.
+    /// It is `None` before a cluster's first command, and until this node has heard from a leader.
     #[must_use]
     pub fn log_time(&self) -> Option<LogTime> {
         self.running.engine.log_time()
@@ -38,13 +37,9 @@ impl Node {
     /// **All that would have expired within the gap expires at once**. That includes idempotency
     /// keys from before [`Node::finish_upgrade`], even if they are still retried.
     ///
-    /// Every member must answer, learners included. The call cannot be undone,
-    /// and rules out a rollback: a release before 0.1.1 stops at this entry.
+    /// The call cannot be undone.
     pub async fn accept_clock(&self, timeout: Duration) -> Result<(), AcceptClockError> {
         let (began, deadline) = (Instant::now(), deadline(timeout));
-        self.read_before_proposing(timeout).await?;
-        let errors = [AcceptClockError::Outdated, AcceptClockError::Unreachable];
-        self.check_all_support(|hello| hello.can_accept_clock, errors, deadline).await?;
         let session =
             Session { client_id: vec![0; 16].into(), accepts_clock: true, ..Session::default() };
         let command = wire_command(Command::new(Bytes::new()), Some(session));

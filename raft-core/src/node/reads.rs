@@ -9,7 +9,7 @@ use raft_core_types::position::Position;
 use tokio::time::Instant;
 
 use crate::consensus::apply::machine::Machine;
-use crate::error::ReadError;
+use crate::error::{ProposeError, ReadError};
 use crate::node::Node;
 use crate::reads::subscription::Subscription;
 use crate::telemetry::observer::Observer;
@@ -130,5 +130,16 @@ impl Node {
     /// Returns the receiver of measurements and events.
     pub(crate) fn observer(&self) -> &Observer {
         &self.running.observer
+    }
+
+    /// Waits until this node's state is current, for a call that decides by it what to propose.
+    pub(super) async fn read_before_proposing(&self, limit: Duration) -> Result<(), ProposeError> {
+        match self.wait_for_read(ReadLevel::Linearizable, limit).await {
+            Ok(_) => Ok(()),
+            Err(ReadError::Stopped(reason)) => {
+                Err(ProposeError::Stopped { reason, proposed: false })
+            }
+            Err(other) => Err(ProposeError::NoLeader { detail: other.to_string() }),
+        }
     }
 }

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use raft_core_rpc::propose::{Propose as _, deadline};
+use futures_util::future::try_join_all;
+use raft_core_rpc::propose::{Propose as _, RETRY_PAUSE, deadline};
 use raft_core_types::position::Position;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::error::StrictModeError;
 use crate::node::Node;
@@ -16,21 +17,34 @@ impl Node {
     /// fails if a row would be read back as another value. New clusters begin in strict mode.
     ///
     /// Call it on any member. Every member must answer, learners included. Commands wait while the
-    /// tables are sorted again. The call cannot be undone, and rules out a rollback: a release
-    /// before 0.1.1 stops at this entry.
+    /// tables are sorted again. The call cannot be undone.
     pub async fn enable_strict_mode(&self, timeout: Duration) -> Result<Position, StrictModeError> {
         let (began, deadline) = (Instant::now(), deadline(timeout));
         if !self.running.forward.proposer.has_strict_mode() {
-            return Err(StrictModeError::Outdated(self.running.config.node_id));
+            return Err(StrictModeError::NoTables(self.running.config.node_id));
         }
         self.read_before_proposing(timeout).await?;
-        let errors = [StrictModeError::Outdated, StrictModeError::Unreachable];
-        self.check_all_support(|hello| hello.has_strict_mode, errors, deadline).await?;
+        self.check_all_have_tables(deadline).await?;
         let applied = self.record(began, self.attempt(strict_mode_entry(), deadline).await)?;
         match &applied.reply[..] {
             [] => Ok(applied.position),
             why => Err(StrictModeError::Refused(String::from_utf8_lossy(why).into())),
         }
+    }
+
+    /// Fails unless every other member, learners included, says that it keeps tables.
+    async fn check_all_have_tables(&self, deadline: Instant) -> Result<(), StrictModeError> {
+        let check = async |id| {
+            while Instant::now() < deadline {
+                match self.running.members.hello(id, deadline - Instant::now()).await {
+                    Ok(reply) if reply.has_strict_mode => return Ok(()),
+                    Ok(_) => return Err(StrictModeError::NoTables(id)),
+                    Err(_) => sleep(RETRY_PAUSE).await,
+                }
+            }
+            Err(StrictModeError::Unreachable(id))
+        };
+        try_join_all(self.running.engine.other_members().into_iter().map(check)).await.map(drop)
     }
 
     /// Returns whether this node, as the leader of a new cluster, still holds commands back.

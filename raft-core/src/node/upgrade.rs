@@ -7,16 +7,14 @@ use tokio::time::Instant;
 
 use crate::node::Node;
 use crate::proposals::founding::rules_entry;
-use crate::types::upgrade::{RULES, UpgradeError};
+use crate::types::upgrade::UpgradeError;
 
 impl Node {
     /// Switches all members to the [rules of 0.1.2](crate::guide::guarantees#idempotency-keys) for
-    /// idempotency keys. A cluster whose founders all ran that release has them already, and the
-    /// call then writes nothing, unless the member that formed it failed during
-    /// [`Node::bootstrap`].
+    /// idempotency keys. Only a cluster that began with an earlier release lacks them; in others,
+    /// the call writes nothing.
     ///
-    /// Call it on any member. Every member must answer, learners included. The call cannot be
-    /// undone, and rules out a rollback: a release before 0.1.2 stops at this entry.
+    /// Call it on any member. It cannot be undone.
     pub async fn finish_upgrade(&self, timeout: Duration) -> Result<(), UpgradeError> {
         let began = Instant::now();
         let deadline = deadline(timeout);
@@ -24,8 +22,6 @@ impl Node {
         if self.is_upgrade_finished() {
             return Ok(());
         }
-        let errors = [UpgradeError::Outdated, UpgradeError::Unreachable];
-        self.check_all_support(|hello| hello.rules >= RULES, errors, deadline).await?;
         self.record(began, self.attempt(rules_entry(), deadline).await)?;
         Ok(())
     }

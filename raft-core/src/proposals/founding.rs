@@ -1,4 +1,4 @@
-//! Gives a new cluster the rules of 0.1.2, if all of its founders have them.
+//! Gives a new cluster the present rules for idempotency keys, before its first command.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,17 +7,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft_core_rpc::propose::wire_command;
 use raft_core_types::command::Command;
-use raft_core_types::position::Position;
 use telegraph_proto::raft as proto;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::consensus::Engine;
 use crate::consensus::in_flight::Permit;
-use crate::membership::abilities::Abilities;
 use crate::types::upgrade::RULES;
 
-/// Longest pause between two looks at founders that have not answered this leader yet.
+/// Longest pause between two attempts to submit the entry.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Returns the entry that switches to the rules of 0.1.2.
@@ -30,8 +28,6 @@ pub(crate) fn rules_entry() -> proto::Command {
 #[derive(Debug)]
 pub(crate) struct Founding {
     engine: Engine,
-    abilities: Arc<Abilities>,
-    started_empty: bool,
     /// Whether the rules are not settled yet, as far as this node knows.
     is_open: AtomicBool,
     /// Last term in which this node has submitted the entry. Commands wait for the lock.
@@ -39,13 +35,12 @@ pub(crate) struct Founding {
 }
 
 impl Founding {
-    pub(crate) fn new(engine: Engine, abilities: Arc<Abilities>, keep_old_rules: bool) -> Founding {
-        let started_empty = engine.is_fresh();
+    pub(crate) fn new(engine: Engine, keep_old_rules: bool) -> Founding {
         let is_open = (!keep_old_rules).into();
-        Founding { engine, abilities, started_empty, is_open, submitted_in: Mutex::new(0) }
+        Founding { engine, is_open, submitted_in: Mutex::new(0) }
     }
 
-    /// Switches as soon as this node leads, because a restart would lose what it knows.
+    /// Switches as soon as this node leads.
     pub(crate) async fn run(self: Arc<Self>) {
         let mut applied = self.engine.applied();
         while self.is_open() {
@@ -77,23 +72,10 @@ impl Founding {
         }
         let is_due = |term: &u64| engine.view().is_leader_of(*term) && term != &*submitted_in;
         let Some(term) = applied_term.filter(is_due) else { return };
-        // An older release's cluster is never new, even without a command: it may be rolled back.
-        // After a restart, only terms from the clock show that this release has formed it.
-        let began_at_clock = engine.is_in_term_gap(Position { term: 1, index: 0 });
-        if !(self.started_empty || began_at_clock) || !engine.is_founder().await {
-            return self.is_open.store(false, Ordering::Relaxed);
-        }
-        match self.abilities.all(&engine.other_members(), |it| it.rules >= RULES) {
-            None => {}
-            Some(false) => self.is_open.store(false, Ordering::Relaxed),
-            // The entry has no time, so that log time still begins with the first command.
-            Some(true) => {
-                let submitted =
-                    engine.submit(&rules_entry(), Some(term), Permit::unlimited()).await;
-                if submitted.is_ok() {
-                    *submitted_in = term;
-                }
-            }
+
+        // The entry has no time, so that log time still begins with the first command.
+        if engine.submit(&rules_entry(), Some(term), Permit::unlimited()).await.is_ok() {
+            *submitted_in = term;
         }
     }
 }

@@ -86,12 +86,11 @@ impl Proposer {
     ) -> Arc<Proposer> {
         let typed = machine.typed.clone();
         let (commands, bytes) = (config.max_pending_proposals, config.max_pending_bytes);
-        let abilities = Arc::clone(&members.abilities);
         // One round trip for the command, and as much for the round before it and for the disks.
         let usual = config.max_round_trip() * 2;
         let (line, arrivals) = mpsc::unbounded_channel();
         let proposer = Arc::new(Proposer {
-            founding: Founding::new(engine.clone(), abilities, options.keep_old_rules).into(),
+            founding: Founding::new(engine.clone(), options.keep_old_rules).into(),
             low_disk: Arc::clone(&engine.observer().low_disk),
             engine,
             registry: Arc::clone(&members.registry),

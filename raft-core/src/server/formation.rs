@@ -65,6 +65,7 @@ impl Service {
             member: Some(registry.own().into()),
             oldest_readable_version: FORMAT,
             newest_readable_version: FORMAT,
+            // A member of 0.1.4 proposes these entries only if all others have said this.
             knows_key_limits: true,
             can_accept_clock: true,
             rules: RULES,
@@ -102,7 +103,7 @@ impl Service {
                 "the node at that address does not use automatic cluster assembly",
             ));
         };
-        // An older node asks in spite of the veto.
+        // The caller may not have heard of the veto yet.
         if let Some(detail) = veto::own(&self.engine).await {
             return Ok(proto::PromiseReply { promised: false, detail });
         }

@@ -77,7 +77,7 @@ pub trait StateMachine:
     /// Applies a command. The context is the same on every node.
     fn apply(&mut self, command: Self::Command, context: &Context) -> Self::Reply;
 
-    /// Returns a log time, usually [`Timers::wake_up_time`](crate::leader::Timers::wake_up_time),
+    /// Returns a log time, usually [`Timers::next`](crate::leader::Timers::next),
     /// and a command that the leader proposes when that time has come. It is
     /// asked after each batch of commands, and must be fast. By default, there is none.
     ///

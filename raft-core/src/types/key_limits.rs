@@ -1,7 +1,6 @@
 //! Failure to set the limits of idempotency keys.
 
 use raft_core_types::error::ProposeError;
-use raft_core_types::member::NodeId;
 use thiserror::Error;
 
 /// Error of [`Node::set_key_limits`](crate::Node::set_key_limits). The call can be repeated safely.
@@ -14,15 +13,6 @@ pub enum KeyLimitsError {
          year"
     )]
     OutOfBounds,
-    /// This member runs a release without the table of keys. Nothing was proposed.
-    #[error("cannot set key limits: member {0} has no table of idempotency keys; upgrade it first")]
-    Outdated(NodeId),
-    /// This member did not answer, so its release is unknown. Nothing was proposed.
-    #[error(
-        "cannot set key limits: member {0} does not answer, and the first call needs all members; \
-         retry when it is back"
-    )]
-    Unreachable(NodeId),
     /// The limits were not proposed, or the outcome is unknown.
     #[error(transparent)]
     Propose(#[from] ProposeError),

@@ -1,7 +1,6 @@
 //! The present log time, and the failure to move it.
 
 use raft_core_types::error::ProposeError;
-use raft_core_types::member::NodeId;
 use thiserror::Error;
 
 /// Largest gap between the wall clocks and log time that closes by itself, in milliseconds.
@@ -29,17 +28,6 @@ impl LogTime {
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum AcceptClockError {
-    /// This member runs a release before 0.1.1. Nothing was proposed.
-    #[error(
-        "cannot move log time (the cluster's clock): upgrade member {0} to 0.1.1 or later first"
-    )]
-    Outdated(NodeId),
-    /// This member did not answer, so its release is unknown. Nothing was proposed.
-    #[error(
-        "cannot move log time (the cluster's clock): member {0} does not answer, so its version is \
-         unknown; retry when it is back"
-    )]
-    Unreachable(NodeId),
     /// The change was not proposed, or the outcome is unknown.
     #[error(transparent)]
     Propose(#[from] ProposeError),

@@ -109,6 +109,12 @@ pub(crate) enum CallerRejected {
         /// Format in which this node sends.
         sent: u32,
     },
+    /// The member runs a release that cannot apply all entries of the engine.
+    #[error(
+        "node {0} runs a raft-core before 0.1.2, which cannot work beside this release; stop it, \
+         and start this release on its data directory"
+    )]
+    TooOld(NodeId),
     /// One of the two nodes would read the data of the other wrong.
     #[error(
         "the call is refused, because the command, reply or state types of the two members differ: \
@@ -170,7 +176,7 @@ impl RejectionReason {
 }
 
 impl CallerRejected {
-    /// Text for the gRPC status. Released nodes compare that of `Homeless` exactly.
+    /// Text for the gRPC status. Other nodes compare that of `Homeless` exactly.
     pub(crate) fn wire_text(&self) -> String {
         match self {
             CallerRejected::Homeless => "this node belongs to no cluster yet".to_owned(),
@@ -195,6 +201,7 @@ impl CallerRejected {
                 RejectionReason::Address
             }
             CallerRejected::Formats { .. }
+            | CallerRejected::TooOld(_)
             | CallerRejected::Types(_)
             | CallerRejected::Unremembered
             | CallerRejected::Anonymous(_) => RejectionReason::Other,

@@ -12,6 +12,7 @@ pub(crate) struct StartOptions {
     pub(crate) no_fence: bool,
     pub(crate) no_timers: bool,
     pub(crate) reads_through_node: bool,
+    /// Only the test kit sets this, to get a cluster like one from before 0.1.2.
     pub(crate) keep_old_rules: bool,
     pub(crate) terms_from_clock: bool,
     pub(crate) veto_formation: Option<FormationVeto>,

@@ -9,13 +9,13 @@ use thiserror::Error;
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum StrictModeError {
-    /// This member runs an older release, or keeps no tables. Nothing was proposed.
-    #[error("member {0} does not support strict mode; it needs raft-core-redb 0.1.1 or later")]
-    Outdated(NodeId),
-    /// This member did not answer, so its release is unknown. Nothing was proposed.
+    /// This member keeps no tables. Nothing was proposed.
+    #[error("member {0} keeps no tables of raft-core-redb, so it has no strict mode")]
+    NoTables(NodeId),
+    /// This member did not answer. Nothing was proposed.
     #[error(
-        "member {0} does not answer, and all members must confirm that they support strict mode; \
-         retry when it is back"
+        "member {0} does not answer, and all members must confirm that they keep tables; retry \
+         when it is back"
     )]
     Unreachable(NodeId),
     /// The stored rows do not suit strict mode. No member has changed anything.

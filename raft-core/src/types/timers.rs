@@ -7,9 +7,6 @@ use std::time::Duration;
 use raft_core_types::command::Command;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Longest time between two wake-ups of [`Timers`]: half of what one command can make up for.
-const IDLE_MAX_MS: u64 = 30 * 60 * 1000;
-
 /// A command that the leader is to propose at a time; see
 /// [`next_wake_up`](crate::state_machine::OnDiskStateMachine::next_wake_up).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +39,8 @@ impl WakeUp {
 pub struct Timers<K> {
     by_key: BTreeMap<K, u64>,
     by_time: BTreeSet<(u64, K)>,
-    /// Time of the last `pop_due`.
+    /// Time of the last `pop_due`. Nothing reads it, but it is part of the stored state, which all
+    /// members must have alike.
     checked_unix_ms: u64,
 }
 
@@ -72,17 +70,8 @@ impl<K: Ord + Clone> Timers<K> {
         self.by_key.get(key).copied()
     }
 
-    /// Returns the time for [`next_wake_up`](crate::StateMachine::next_wake_up): that of the
-    /// earliest timer, but at most half an hour after the last [`pop_due`](Timers::pop_due).
-    ///
-    /// [`next`](Timers::next) is enough once all members run 0.1.1 or later. Older leaders need the
-    /// further wake-ups to keep log time current.
-    #[must_use]
-    pub fn wake_up_time(&self) -> u64 {
-        self.next().unwrap_or(u64::MAX).min(self.checked_unix_ms.saturating_add(IDLE_MAX_MS))
-    }
-
-    /// Returns the time of the earliest timer.
+    /// Returns the time of the earliest timer, for
+    /// [`next_wake_up`](crate::StateMachine::next_wake_up).
     #[must_use]
     pub fn next(&self) -> Option<u64> {
         self.by_time.first().map(|(time, _)| *time)
@@ -96,7 +85,6 @@ impl<K: Ord + Clone> Timers<K> {
     /// Removes the earliest timer unless it is after `now_unix_ms`, and returns its key. Timers of
     /// the same time come in the order of their keys.
     pub fn pop_due(&mut self, now_unix_ms: u64) -> Option<K> {
-        // Rounded, so that the wake-up does not change with every command.
         self.checked_unix_ms = now_unix_ms / 1000 * 1000;
         self.next().filter(|time| *time <= now_unix_ms)?;
         let (_, key) = self.by_time.pop_first()?;

@@ -1,7 +1,6 @@
 //! The switch to the rules of 0.1.2.
 
 use raft_core_types::error::ProposeError;
-use raft_core_types::member::NodeId;
 use thiserror::Error;
 
 /// Number of the rules by which this release can apply entries (`Session.enables_rules`).
@@ -11,12 +10,6 @@ pub(crate) const RULES: u32 = 2;
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum UpgradeError {
-    /// This member runs an older release. Nothing was proposed.
-    #[error("member {0} runs a raft-core before 0.1.2; upgrade it first")]
-    Outdated(NodeId),
-    /// This member did not answer, so its release is unknown. Nothing was proposed.
-    #[error("member {0} does not answer, so its release is unknown; retry when it is back")]
-    Unreachable(NodeId),
     /// The entry was not proposed, or the outcome is unknown.
     #[error(transparent)]
     Propose(#[from] ProposeError),

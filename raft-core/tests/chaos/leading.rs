@@ -57,7 +57,7 @@ impl StateMachine for Alarms {
     }
 
     fn next_wake_up(&self) -> Option<(u64, Order)> {
-        Some((self.timers.wake_up_time(), Order::Wake))
+        Some((self.timers.next()?, Order::Wake))
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use raft_core::command::KeyedRequest;
-use raft_core::error::{KeyLimitsError, ProposeError, UpgradeError};
+use raft_core::error::{KeyLimitsError, ProposeError};
 use raft_core::{Applied, Node};
 use telegraph_test_support::until;
 use tokio::time::sleep;
@@ -69,7 +69,7 @@ async fn keys_survive_a_snapshot_an_election_and_a_restart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_first_limits_need_every_member() {
+async fn limits_are_set_while_a_member_is_away() {
     let cluster = Cluster::simulated_with_old_rules().await;
     let (node, away) = (cluster.node(cluster.leader().await), cluster.follower().await);
     for (keys, keep_for) in [(0, HOUR), (u32::MAX, HOUR), (1, Duration::ZERO), (1, Duration::MAX)] {
@@ -77,11 +77,7 @@ async fn only_the_first_limits_need_every_member() {
         assert!(matches!(refused, Err(KeyLimitsError::OutOfBounds)), "{refused:?}");
     }
     cluster.halt(away).await;
-    let refused = node.set_key_limits(10, HOUR, SECOND).await;
-    assert!(matches!(refused, Err(KeyLimitsError::Unreachable(id)) if id == away), "{refused:?}");
-    cluster.start(away).await;
     node.set_key_limits(10, HOUR, TIMEOUT).await.unwrap();
-    cluster.halt(away).await;
     node.set_key_limits(20, HOUR, TIMEOUT).await.unwrap();
     assert_eq!(sample(&cluster, node.status().node_id, "raft_idempotency_keys_limit"), 20.0);
 }
@@ -126,12 +122,10 @@ async fn only_keys_from_after_the_finished_upgrade_refuse_another_request() {
     let away = cluster.follower().await;
     let old = request(&leader, "old", "one").await.unwrap();
     cluster.halt(away).await;
-    let refused = leader.finish_upgrade(SECOND).await;
-    assert!(matches!(refused, Err(UpgradeError::Unreachable(id)) if id == away), "{refused:?}");
     assert!(!leader.is_upgrade_finished());
+    leader.finish_upgrade(TIMEOUT).await.unwrap();
     cluster.start(away).await;
     let node = cluster.node(away);
-    node.finish_upgrade(TIMEOUT).await.unwrap();
 
     assert_eq!(request(&node, "old", "other").await.unwrap(), replayed(&old));
     let new = request(&node, "new", "two").await.unwrap();

@@ -75,7 +75,8 @@ pub(crate) fn prepare_telemetry(
 
 async fn export_metrics(exporter: Option<&Exporter>, manager: &Manager) -> Infallible {
     let Some(exporter) = exporter else { return std::future::pending().await };
-    exporter.export_metrics_reporting(|| manager.metrics(), manager.node().task_errors()).await
+    let families = || manager.metric_families();
+    exporter.export_metrics_reporting(families, manager.node().task_errors()).await
 }
 
 /// Ends the process during its start, which may take longer than a supervisor waits. No client has

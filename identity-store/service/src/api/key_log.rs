@@ -45,19 +45,9 @@ impl Api {
         Ok(self.reader.usernames(None, 1)?.is_empty())
     }
 
-    /// Begins the key log and fills it. Refuses while any member is not known to read it.
+    /// Begins the key log and fills it.
     pub(crate) async fn finish_upgrade(&self) -> Result<(), ApiError> {
         self.barrier().await?;
-        if !self.has_key_log()? {
-            let old = self.members_lacking(|it| it.readable_version >= TrustCommand::VERSION).await;
-            if !old.is_empty() {
-                let why = format!(
-                    "cannot finish the upgrade, because these managers are not known to \
-                     run this version: {old}. Update or remove them first"
-                );
-                return Err(ApiError::Malformed(why));
-            }
-        }
         while !self.is_upgraded()? {
             self.propose_trust(&TrustCommand::FillKeyLog).await?;
             self.barrier().await?;
@@ -65,10 +55,9 @@ impl Api {
         Ok(())
     }
 
-    /// Finishes the upgrade of a cluster without accounts, unless it has older members.
+    /// Finishes the upgrade of a cluster without accounts.
     pub(super) async fn finish_if_new(&self) -> Result<(), ApiError> {
-        let is_old = |it: &MemberRecord| (1..TrustCommand::VERSION).contains(&it.readable_version);
-        if self.has_key_log()? || !self.is_new()? || self.node.members().iter().any(is_old) {
+        if self.has_key_log()? || !self.is_new()? {
             return Ok(());
         }
         // A manager that is catching up has no accounts either.
@@ -77,7 +66,7 @@ impl Api {
             return Ok(());
         }
         match self.finish_upgrade().await {
-            Err(ApiError::Malformed(_) | ApiError::Updating) => Ok(()),
+            Err(ApiError::Updating) => Ok(()),
             Err(ApiError::OutcomeUnknown) => Err(ApiError::NoLeader),
             done => done,
         }

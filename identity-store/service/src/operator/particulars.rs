@@ -69,9 +69,7 @@ pub fn load<'a>(
     Trial { builder, directory }: Trial,
 ) -> BoxFuture<'a, anyhow::Result<Option<Content>>> {
     Box::pin(async move {
-        let builder = builder
-            .configure(|it| it.readable_version = Command::NEWEST_VERSION)
-            .keep_old_rules(true);
+        let builder = builder.configure(|it| it.readable_version = Command::NEWEST_VERSION);
         let lineage = *builder.prepare()?.as_bytes();
         let (store, reader) = IdentityStore::open(&directory.join(VIEW), lineage)?;
         let node = builder.start_on_disk(store).await?;

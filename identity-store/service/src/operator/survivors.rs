@@ -34,11 +34,10 @@ pub async fn describe(data_dir: &Path) -> Result<Option<String>> {
         return Ok(None);
     }
     let (state, last) = if found.in_use {
-        // Its log is locked. Before 0.1.2, a manager tells only the committed index, with term 0.
+        // Its log is locked.
         let status = node_at(data_dir, ANSWER_TIMEOUT).status().await?;
         let state = if status.checks.iter().all(|it| it.is_met) { SERVING } else { "running" };
-        let index = status.last_log_index.max(status.committed_index);
-        (state, Position { term: status.last_log_term, index })
+        (state, Position { term: status.last_log_term, index: status.last_log_index })
     } else {
         ("stopped", verify_log(data_dir)?.last.unwrap_or_default())
     };

@@ -83,8 +83,7 @@ pub(super) fn node(
 ) -> NodeBuilder {
     let readable_version = Command::NEWEST_VERSION;
     let node = NodeBuilder::from(raft_core::Config { readable_version, ..config.node.clone() });
-    // The directory has no use for the new rules of keys, which would only end a rollback.
-    let node = node.keep_old_rules(true).no_fence(exposure.no_fence);
+    let node = node.no_fence(exposure.no_fence);
     let node = node.never_votes(exposure.never_votes).keep_log_bytes(backups.keep_log_bytes());
     if exposure.waits_for_restore { backups.wait_for_restore(node, PROGRAM) } else { node }
 }

@@ -131,5 +131,4 @@ pub async fn renew_roster(manager: &Manager, authority: &Authority) -> Result<()
 }
 
 /// Parts of the errors of managers that have not yet learnt each other's versions and keys.
-pub const STRANGERS: [&str; 3] =
-    ["not known to run this version", "are unknown: start them first", "are being updated"];
+pub const STRANGERS: [&str; 2] = ["are unknown: start them first", "are being updated"];

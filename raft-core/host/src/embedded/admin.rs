@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core::error::{StrictModeError, UpgradeError};
+use raft_core::error::StrictModeError;
 use raft_core::membership::NodeId;
 use raft_core::{Node, ReadLevel};
 use raft_core_ops::life::service::{Answer, refused};
@@ -45,28 +45,23 @@ impl Additions {
 #[tonic::async_trait]
 impl UpgradeService for Additions {
     async fn finish_upgrade(&self, request: Request<FinishUpgradeRequest>) -> Answer<Done> {
-        use UpgradeError::{Outdated, Unreachable};
-        let node = &self.replica.node;
         let finishing = async {
-            match node.finish_upgrade(QUORUM_TIMEOUT).await {
-                Ok(_) => Ok(Done {}),
-                Err(error @ (Outdated(id) | Unreachable(id))) => Err(about(node, id, error)),
-                Err(error) => Err(refused(error)),
-            }
+            let finished = self.replica.node.finish_upgrade(QUORUM_TIMEOUT).await;
+            finished.map(|()| Done {}).map_err(refused)
         };
         self.replica.act(&request, "upgrade finish", "").run(finishing).await
     }
 
     async fn enable_strict_mode(&self, request: Request<FinishUpgradeRequest>) -> Answer<Done> {
-        use StrictModeError::{Outdated, Unreachable};
+        use StrictModeError::{NoTables, Unreachable};
         let node = &self.replica.node;
         let enabling = async {
             match node.enable_strict_mode(SORT_TIMEOUT).await {
                 Ok(_) => Ok(Done {}),
-                Err(Outdated(id)) if id == node.status().node_id => {
+                Err(NoTables(id)) if id == node.status().node_id => {
                     Err(refused("this service keeps its state in memory, and needs no strict mode"))
                 }
-                Err(error @ (Outdated(id) | Unreachable(id))) => Err(about(node, id, error)),
+                Err(error @ (NoTables(id) | Unreachable(id))) => Err(about(node, id, error)),
                 Err(error) => Err(refused(error)),
             }
         };

@@ -14,8 +14,8 @@ use crate::embedded::particulars::TargetArgs;
 
 #[derive(Subcommand)]
 pub(crate) enum UpgradeCommand {
-    /// Let idempotency keys outlast outages, and refuse other requests under them. All nodes must
-    /// run, and none can return to a raft-core before 0.1.2.
+    /// Let idempotency keys outlast outages, and refuse other requests under them. This cannot
+    /// be undone.
     Finish(Step),
     /// Switch the tables to strict mode, in which keys sort by their `Ord`. All nodes must run.
     /// Nothing changes if the rows do not suit it.
@@ -37,7 +37,7 @@ impl UpgradeCommand {
         let node = target.node(program, SORT_TIMEOUT)?;
         let request = FinishUpgradeRequest {};
         if let Self::Finish(_) = self {
-            confirmation.ask("After this, no node can return to a raft-core before 0.1.2.")?;
+            confirmation.ask("Idempotency keys get new rules. This cannot be undone.")?;
             node.call(async |to| UpgradeServiceClient::new(to).finish_upgrade(request).await)
                 .await?;
             result(target.wants_json(), &json!({ "finished": true }), "The upgrade is finished.");

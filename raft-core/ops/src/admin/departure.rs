@@ -17,9 +17,6 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// Time for one attempt to pass a vote. A change that has begun goes on after it.
 const PASS_TIMEOUT_MS: u32 = 1000;
 
-/// Committed entries that a member before 0.1.4 may lack and still count: enough for a burst.
-const MAX_LACKING: u64 = 1000;
-
 /// Waits until this node can stop without taking the majority away, and to that end has the vote of
 /// an absent member passed to a standby. Its status must say that it was asked to stop. `on_wait`
 /// is called once, if it has to wait.
@@ -45,7 +42,7 @@ pub async fn wait_until_expendable(
             let change = Some(Change::PassVote(votes));
             let request =
                 ChangeRequest { timeout_ms: PASS_TIMEOUT_MS, change, ..Default::default() };
-            // The next look shows the outcome. A leader before 0.1.3 refuses.
+            // The next look shows the outcome.
             let _ = Box::pin(change_anywhere(node, program, request)).await;
         }
         sleep(PAUSE).await;
@@ -63,27 +60,20 @@ fn vote_to_pass(cluster: &ClusterStatus, attempt: usize) -> Option<Replacement> 
 fn standbys(cluster: &ClusterStatus) -> impl Iterator<Item = &Member> + Clone {
     cluster.members.iter().filter(|member| {
         let accepts_vote = member.status.as_ref().is_some_and(|it| it.accepts_vote);
-        !member.is_voter && accepts_vote && is_ready(cluster, member)
+        !member.is_voter && accepts_vote && is_ready(member)
     })
 }
 
-fn is_ready(cluster: &ClusterStatus, member: &Member) -> bool {
+fn is_ready(member: &Member) -> bool {
     member.status.as_ref().is_some_and(|status| {
         let passes_checks = status.checks.iter().all(|it| it.is_met);
-        !status.stop_requested && passes_checks && has_caught_up(cluster, status)
+        !status.stop_requested && passes_checks && has_caught_up(status)
     })
 }
 
 /// Returns whether a member can confirm a write without first receiving many others.
-fn has_caught_up(cluster: &ClusterStatus, status: &ManagerStatus) -> bool {
-    // Under load, indexes differ merely because the members answer at different moments. So they
-    // decide only for a member that cannot tell itself.
-    status.has_caught_up.unwrap_or_else(|| {
-        // The end of the log is 0 before release 0.1.2.
-        let held = status.last_log_index.max(status.committed_index);
-        let mut statuses = cluster.members.iter().flat_map(|it| &it.status);
-        statuses.all(|it| it.committed_index.saturating_sub(held) <= MAX_LACKING)
-    })
+fn has_caught_up(status: &ManagerStatus) -> bool {
+    status.has_caught_up == Some(true)
 }
 
 /// Returns `true` if the node `own`, which was asked to stop, can do so without taking the
@@ -103,7 +93,7 @@ fn is_expendable(cluster: &ClusterStatus, own: u64) -> bool {
     // for each other.
     let staying = running.iter().filter(|(id, status)| !status.stop_requested || *id > own);
     // A voter that catches up confirms no write yet. But it will, so it is worth waiting for.
-    let staying = staying.filter(|(_, status)| has_caught_up(cluster, status)).count();
+    let staying = staying.filter(|(_, status)| has_caught_up(status)).count();
     let is_lost = running.len() + 1 < majority;
     let all_stop = running.iter().all(|(_, status)| status.stop_requested)
         && standbys(cluster).next().is_none();
@@ -115,7 +105,7 @@ fn is_expendable(cluster: &ClusterStatus, own: u64) -> bool {
 /// voters that are ready count, because one that still catches up confirms no write.
 pub fn obstacle_to_restart(cluster: &ClusterStatus, names: &[String]) -> Option<String> {
     let voters = Vec::from_iter(cluster.members.iter().filter(|member| member.is_voter));
-    let ready = Vec::from_iter(voters.iter().filter(|it| is_ready(cluster, it)));
+    let ready = Vec::from_iter(voters.iter().filter(|it| is_ready(it)));
     // An unknown name may be a voter's that is mistyped.
     let is_needed = |given: &String| {
         let is_named = |it: &Member| it.name == *given || it.node_id.to_string() == *given;
@@ -134,7 +124,7 @@ pub fn obstacle_to_restart(cluster: &ClusterStatus, names: &[String]) -> Option<
 
     let mut obstacle =
         format!("{staying} of {} voters would be ready, and {majority} are needed", voters.len());
-    let catches_up = |it: &ManagerStatus| it.leader_node_id != 0 && !has_caught_up(cluster, it);
+    let catches_up = |it: &ManagerStatus| it.leader_node_id != 0 && !has_caught_up(it);
     for voter in voters.iter().filter(|it| it.status.as_ref().is_some_and(catches_up)) {
         obstacle += &format!("; {} is catching up", name(voter));
     }
@@ -154,23 +144,17 @@ mod tests {
         Asked,
         Away,
         CatchesUp,
-        /// Of a release that says nothing of its lag. It lacks so many entries.
-        Old(u64),
     }
-    use Voter::{Asked, Away, CatchesUp, Old, Runs};
+    use Voter::{Asked, Away, CatchesUp, Runs};
 
     fn cluster_of(voters: &[Voter]) -> ClusterStatus {
         let member = |(node_id, voter): (u64, &Voter)| {
-            let (has_caught_up, lacking) = match *voter {
-                Old(lacking) => (None, lacking),
-                _ => (Some(*voter != CatchesUp), 0),
-            };
             let status = ManagerStatus {
                 checks: vec![Check { name: "running".into(), is_met: true, detail: String::new() }],
                 stop_requested: *voter == Asked,
                 leader_node_id: 1,
-                committed_index: 5000 - lacking,
-                has_caught_up,
+                committed_index: 5000,
+                has_caught_up: Some(*voter != CatchesUp),
                 ..ManagerStatus::default()
             };
             let status = Some(status).filter(|_| *voter != Away);
@@ -198,25 +182,22 @@ mod tests {
 
     #[test]
     fn a_voter_that_catches_up_is_waited_for_and_is_not_lost() {
-        for behind in [CatchesUp, Old(3000)] {
-            assert!(expendable(&[Asked, Runs, behind]).is_empty());
-            assert!(expendable(&[Asked, Away, behind]).is_empty());
-            assert!(expendable(&[Asked, behind, behind]).is_empty());
-            assert_eq!(expendable(&[Asked, Runs, Runs, Runs, behind]), [0]);
+        assert!(expendable(&[Asked, Runs, CatchesUp]).is_empty());
+        assert!(expendable(&[Asked, Away, CatchesUp]).is_empty());
+        assert!(expendable(&[Asked, CatchesUp, CatchesUp]).is_empty());
+        assert_eq!(expendable(&[Asked, Runs, Runs, Runs, CatchesUp]), [0]);
 
-            let cluster = cluster_of(&[Runs, Runs, behind]);
-            let obstacle = obstacle_to_restart(&cluster, &["0".into()]).unwrap();
-            assert!(obstacle.ends_with("2 is catching up"), "{obstacle}");
-            assert_eq!(obstacle_to_restart(&cluster, &["2".into()]), None);
-        }
-        assert_eq!(expendable(&[Asked, Runs, Old(900)]), [0]);
+        let cluster = cluster_of(&[Runs, Runs, CatchesUp]);
+        let obstacle = obstacle_to_restart(&cluster, &["0".into()]).unwrap();
+        assert!(obstacle.ends_with("2 is catching up"), "{obstacle}");
+        assert_eq!(obstacle_to_restart(&cluster, &["2".into()]), None);
     }
 
     #[test]
-    fn an_older_voter_counts_with_entries_of_whose_commit_it_has_not_heard() {
-        let mut cluster = cluster_of(&[Runs, Runs, Old(3000)]);
-        cluster.members[2].status.as_mut().unwrap().last_log_index = 5000;
-        assert_eq!(obstacle_to_restart(&cluster, &["0".into()]), None);
+    fn a_voter_that_does_not_say_whether_it_has_caught_up_does_not_count() {
+        let mut cluster = cluster_of(&[Runs, Runs, Runs]);
+        cluster.members[2].status.as_mut().unwrap().has_caught_up = None;
+        assert!(obstacle_to_restart(&cluster, &["0".into()]).is_some());
     }
 
     #[test]

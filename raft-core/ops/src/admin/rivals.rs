@@ -38,7 +38,6 @@ pub struct Rival {
     pub id: ClusterId,
     pub addresses: Vec<String>,
     pub has_leader: bool,
-    /// 0 if its nodes are older than 0.1.2.
     voters: u32,
     applied: Option<Position>,
 }

@@ -14,12 +14,12 @@ use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_proto::admin::backup_service_client::BackupServiceClient;
 use telegraph_proto::admin::backup_stream_service_client::BackupStreamServiceClient;
 use telegraph_proto::admin::{
-    BackupChunk, EndBackupRequest, ReadBackupRequest, TakeSnapshotReply, TakeSnapshotRequest,
+    BackupChunk, EndBackupRequest, ReadBackupRequest, TakeSnapshotRequest,
 };
 use telegraph_proto::diagnosis::with_causes;
 use tokio::task::spawn_blocking;
 use tonic::transport::Channel;
-use tonic::{Code, Status, Streaming};
+use tonic::{Status, Streaming};
 
 use crate::admin::socket::channel;
 use crate::backup::output::{Output, copy_verified};
@@ -150,20 +150,18 @@ async fn begin(
     }
     if extent != Extent::NewSnapshot || !is_plain_file {
         let request = ReadBackupRequest { wants_image: extent == Extent::Usual };
-        match BackupStreamServiceClient::new(node.clone()).read_backup(request).await {
-            Ok(reply) => {
-                let mut chunks = Box::new(reply.into_inner());
-                let BackupChunk { estimated_bytes, warning, why_no_image, audit_id, .. } =
-                    chunks.message().await?.unwrap_or_default();
-                let source = Source::Stream { chunks, estimated_bytes };
-                return Ok(Begun { source, warning, why_no_image, audit_id });
-            }
-            // The node is older than 0.1.2.
-            Err(status) if status.code() == Code::Unimplemented && is_plain_file => {}
-            Err(status) => return Err(status),
-        }
+        let reply = BackupStreamServiceClient::new(node).read_backup(request).await?;
+        let mut chunks = Box::new(reply.into_inner());
+        let BackupChunk { estimated_bytes, warning, why_no_image, audit_id, .. } =
+            chunks.message().await?.unwrap_or_default();
+        let source = Source::Stream { chunks, estimated_bytes };
+        return Ok(Begun { source, warning, why_no_image, audit_id });
     }
-    let (taken, audit_id) = take_snapshot(node).await?;
+
+    let begun = BackupServiceClient::new(node).begin_backup(TakeSnapshotRequest {}).await?;
+    let begun = begun.into_inner();
+    let taken = begun.snapshot.unwrap_or_default();
+    let audit_id = Some(begun.id);
     let warning = (!taken.is_current).then(|| without_leader(program));
     Ok(Begun {
         source: Source::Snapshot { term: taken.term },
@@ -171,20 +169,6 @@ async fn begin(
         why_no_image: None,
         audit_id,
     })
-}
-
-/// Has the node take a snapshot. Also returns an id, if the node wants to know the outcome.
-async fn take_snapshot(node: Channel) -> Result<(TakeSnapshotReply, Option<String>), Status> {
-    let mut backups = BackupServiceClient::new(node.clone());
-    match backups.begin_backup(TakeSnapshotRequest {}).await.map(tonic::Response::into_inner) {
-        Ok(begun) => Ok((begun.snapshot.unwrap_or_default(), Some(begun.id))),
-        // The node is older.
-        Err(status) if status.code() == Code::Unimplemented => {
-            let taken = AdminServiceClient::new(node).take_snapshot(TakeSnapshotRequest {}).await?;
-            Ok((taken.into_inner(), None))
-        }
-        Err(status) => Err(status),
-    }
 }
 
 /// Backs up a stopped node, with its whole log or the part `before` a position. Blocks.

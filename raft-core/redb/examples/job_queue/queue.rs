@@ -7,9 +7,6 @@ use raft_core::{Context, Position};
 use raft_core_redb::{MachineError, RedbMachine, RedbQueries, Stored, Table};
 use serde::{Deserialize, Serialize};
 
-/// Longest time between two wake-ups. Leaders before 0.1.1 need them to keep log time current.
-const IDLE_MS: u64 = 30 * 60 * 1000;
-
 /// Maximum size of a name, so that every command about a job fits into the log.
 const NAME_BYTES: usize = 1000;
 
@@ -28,6 +25,7 @@ pub(crate) struct Queue {
     waiting: Table<(Position, String), ()>,
     /// Leased jobs by the end of their lease: the timers.
     deadlines: Table<(u64, String), ()>,
+    /// Time of the last wake-up.
     woken_ms: Table<(), u64>,
     /// Names and results that the leader has yet to announce.
     pub(crate) outbox: Table<Position, (String, String)>,
@@ -154,12 +152,11 @@ impl RedbMachine for Queue {
     }
 
     fn next_wake_up(&self) -> Result<Option<(u64, Command)>, MachineError> {
-        let idle_ms = self.woken_ms.get(&())?.unwrap_or(0) + IDLE_MS;
         let due_ms = match self.check.get(&())? {
             Some(check) => check.due_ms,
             None => self.first_deadline_ms()?,
         };
-        Ok(Some((due_ms.min(idle_ms), Command::Expire)))
+        Ok((due_ms < u64::MAX).then_some((due_ms, Command::Expire)))
     }
 
     // The commands of workers stay at version 1, so they are accepted throughout an upgrade.

@@ -16,7 +16,7 @@ use super::ordinary_types::Price;
 use super::process::{child_arguments, start_child};
 use super::values::{Address, Agenda, at};
 
-/// Hides strict mode from the engine, as a release before 0.1.1 lacks it.
+/// Hides strict mode from the engine, like a member that keeps no tables.
 struct Earlier<M>(Store<M>);
 
 impl<M: RedbMachine> OnDiskStateMachine for Earlier<M> {
@@ -64,7 +64,7 @@ async fn all_members_switch_at_one_position_and_replay_to_the_same_state() {
     let add = async |time| first.propose_once(fresh_key(), &at(time), TIMEOUT).await.unwrap().value;
     assert_eq!(add("10:00:00.250").await, 0, "as text, it comes before ten");
     let early = first.node().enable_strict_mode(TIMEOUT).await;
-    assert!(matches!(early, Err(StrictModeError::Outdated(3))), "{early:?}");
+    assert!(matches!(early, Err(StrictModeError::NoTables(3))), "{early:?}");
 
     nodes[2].shutdown().await.unwrap();
     nodes[2] = current(2).await;

@@ -2,7 +2,6 @@
 //! as leader.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::entry::RaftEntry as _;
@@ -11,10 +10,8 @@ use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
 
 use crate::consensus::Engine;
-use crate::consensus::log::entry_of;
 use crate::consensus::refusal::FormError;
 use crate::consensus::types::{LogEntry, MemberInfo, Membership, Payload, Vote, log_id};
-use crate::runtime::tasks::blocking;
 
 /// Stands in for a leader while a cluster is formed at a term from the clock.
 const NO_LEADER: NodeId = NodeId::MAX;
@@ -49,14 +46,6 @@ impl Engine {
             return Err(FormError::Exists);
         }
         self.log_scope.wrap(self.raft.trigger().elect(false)).await.map_err(|_| FormError::Stopped)
-    }
-
-    /// Returns whether the log still has its first entry, and that lists this node.
-    pub(crate) async fn is_founder(&self) -> bool {
-        let log = Arc::clone(self.log.store());
-        let first = blocking(move || entry_of(log.read(0, 1, 0).ok()?.pop()?).ok()).await;
-        matches!(first.map(|entry| entry.payload), Some(Payload::Membership(founders))
-            if founders.get_node(&self.view.us()).is_some())
     }
 
     /// Returns the time since a member last answered this leader, or `None` if it is unknown.

@@ -145,7 +145,7 @@ async fn held_already(peer: &PeerClient, request: &Request) -> Result<Option<Log
         Err(AppendError::Conflict { hint: Some(hint), .. }) => {
             hint.log_ids.last().copied().map(position)
         }
-        // Older programs do not name the end of their log.
+        // Other refusals do not name the end of the log.
         Err(_) => peer.metrics.acknowledged(request.vote.leader_id.term),
     };
 

@@ -238,7 +238,7 @@ mod tests {
     use crate::consensus::types::log_id;
 
     #[test]
-    fn an_empty_log_is_a_hint_and_the_silence_of_an_older_program_is_none() {
+    fn an_empty_log_is_a_hint_and_silence_is_none() {
         let log_id = log_id(Position { term: 1, index: 9 });
         for (is_empty, hint) in [(true, Some(ConflictHint::new(vec![]))), (false, None)] {
             let expected = Some(wire_log_id(log_id));

@@ -63,8 +63,7 @@ impl MemberClocks {
             let age = Some(heard.elapsed()).filter(|age| *age < READING_MAX_AGE)?;
             let [wall_ms, log_ms] = [reading.wall_ms, reading.log_ms]
                 .map(|it| it.saturating_add(age.as_millis() as u64));
-            // The first release reports no time, and trusts that of the leader.
-            Some(if reading.wall_ms == 0 { own } else { Reading { wall_ms, log_ms, ..reading } })
+            Some(Reading { wall_ms, log_ms, ..reading })
         };
         VoterClocks(sets.iter().map(|set| set.iter().map(clock).collect()).collect())
     }

@@ -4,18 +4,18 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use raft_core_rpc::propose::{RETRY_PAUSE, deadline, wire_command};
 use raft_core_types::command::Command;
+use raft_core_types::member::NodeId;
 use telegraph_proto::raft as proto;
 
-use crate::error::StrictModeError;
 use crate::membership::client::MemberClient;
-use crate::node::capabilities::check_all_support;
 use crate::node::leading::lead::Lead;
 use crate::node::leading::task::{Leading, PATIENCE};
 
-/// Time for which the first command waits for a member that has never answered this node.
-const MEMBERS_WAIT: Duration = Duration::from_secs(3);
+/// Time for which the first command waits for a member to say that it keeps no tables.
+const MEMBERS_WAIT: Duration = Duration::from_secs(1);
 
 /// Returns the entry that enables strict mode.
 pub(crate) fn strict_mode_entry() -> proto::Command {
@@ -30,39 +30,36 @@ pub(crate) async fn run(leading: Leading, members: MemberClient) {
 }
 
 async fn prepare(lead: Lead, members: MemberClient) {
-    let (engine, errors) =
-        (&lead.forward.engine, [StrictModeError::Outdated, StrictModeError::Unreachable]);
-    let awaited = &lead.forward.proposer.awaits_strict_mode;
+    let engine = &lead.forward.engine;
     while engine.has_no_history() {
-        let all = match members.abilities.all(&engine.other_members(), |it| it.has_strict_mode) {
-            Some(true) => Ok(()),
-            _ => {
-                let until = deadline(MEMBERS_WAIT);
-                check_all_support(engine, &members, |it| it.has_strict_mode, errors, until).await
-            }
-        };
-        if let Err(error) = all {
-            if awaited.swap(false, Ordering::Relaxed) {
-                tracing::warn!(
-                    %error,
-                    "the new cluster starts without strict mode; call `enable_strict_mode` once \
-                     all members are up and support it"
-                );
-            }
-            match error {
-                // The member may be back before the first command.
-                StrictModeError::Unreachable(_) => continue,
-                _ => break,
-            }
+        if let Some(member) = member_without_tables(&lead, &members).await {
+            tracing::warn!(
+                member,
+                "the new cluster starts without strict mode, because a member keeps no tables; \
+                 call `enable_strict_mode` once all members do"
+            );
+            break;
         }
+        // A node whose disk is low lets commands pass meanwhile.
         if !engine.has_no_history() {
             break;
         }
-        let (term, entry) = (lead.token.term, strict_mode_entry());
-        if lead.forward.propose_in_term(term, entry, deadline(PATIENCE)).await.is_ok() {
+
+        let entry = strict_mode_entry();
+        if lead.forward.propose_in_term(lead.token.term, entry, deadline(PATIENCE)).await.is_ok() {
             break;
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     }
-    awaited.store(false, Ordering::Relaxed);
+    lead.forward.proposer.awaits_strict_mode.store(false, Ordering::Relaxed);
+}
+
+/// Finds a member that still keeps its state in memory. One that is away holds nothing back.
+async fn member_without_tables(lead: &Lead, members: &MemberClient) -> Option<NodeId> {
+    let ask = async |id| {
+        let reply = members.hello(id, MEMBERS_WAIT).await.ok()?;
+        (!reply.has_strict_mode).then_some(id)
+    };
+    let others = lead.forward.engine.other_members();
+    join_all(others.into_iter().map(ask)).await.into_iter().flatten().next()
 }

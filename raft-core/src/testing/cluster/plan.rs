@@ -155,7 +155,8 @@ impl ClusterPlan {
         self
     }
 
-    /// Sets [`NodeBuilder::keep_old_rules`](crate::NodeBuilder::keep_old_rules) at each member.
+    /// Lets the cluster begin with the rules for idempotency keys of one from before 0.1.2, until
+    /// [`Node::finish_upgrade`](crate::Node::finish_upgrade).
     #[must_use]
     pub fn keep_old_rules(mut self, keep: bool) -> ClusterPlan {
         self.options.keep_old_rules = keep;
