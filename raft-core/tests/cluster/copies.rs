@@ -7,8 +7,8 @@ use std::{fs, io};
 
 use raft_core::error::{StartError, StopReason};
 use raft_core::membership::NodeId;
-use raft_core::{Config, Event, Node, Position};
-use telegraph_test_support::until;
+use raft_core::{Config, Event, Node, Position, ReadLevel};
+use telegraph_test_support::{until, until_some};
 use tokio::time::timeout;
 
 use super::harness::{Cluster, TIMEOUT, event, stays, steady, steady_but};
@@ -234,15 +234,16 @@ fn cut_log(cluster: &Cluster, id: NodeId) {
     fs::write(&newest, &bytes[..written / 2]).unwrap();
 }
 
-/// Waits until a node has recorded the length of its log.
-async fn has_noted_all(cluster: &Cluster, id: NodeId) {
+/// Waits until a node has recorded that its log has all acknowledged commands. Returns its end.
+async fn has_noted_all(cluster: &Cluster, id: NodeId) -> Position {
     let reached = cluster.data_dir(id).join("reached");
-    until("how far the log is", async || {
-        let Position { term, index } = cluster.node(id).status().last_log;
-        let noted = fs::read_to_string(&reached).unwrap_or_default();
-        noted.starts_with(&format!("committed {term} {index}\n"))
+    until_some("how far the log is", async || {
+        // The status may lag, and then agrees with a record from before the commands.
+        let last = cluster.node(id).wait_for_read(ReadLevel::Linearizable, TIMEOUT).await.ok()?;
+        let noted = fs::read_to_string(&reached).ok()?;
+        noted.starts_with(&format!("committed {} {}\n", last.term, last.index)).then_some(last)
     })
-    .await;
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -251,8 +252,8 @@ async fn a_member_whose_log_was_cut_gets_it_back_from_the_same_leader() {
     let (leader, cut) = (cluster.leader().await, cluster.follower().await);
     let commands = cluster.propose_many(leader, "before", 40).await;
     cluster.agree_on(&commands).await;
-    has_noted_all(&cluster, cut).await;
-    let (had, term) = (cluster.node(cut).status().last_log, cluster.node(leader).status().term);
+    let had = has_noted_all(&cluster, cut).await;
+    let term = cluster.node(leader).status().term;
     let mut told_by_leader = cluster.node(leader).events();
     cluster.halt(cut).await;
     cut_log(&cluster, cut);

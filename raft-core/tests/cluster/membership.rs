@@ -340,7 +340,7 @@ async fn nothing_is_committed_that_fewer_than_a_majority_holds() {
     for id in &others[1..] {
         cluster.proxy(*id).set(Mode::Cut);
     }
-    let held = cluster.node(leader).status().last_log;
+    let held = cluster.node(leader).applied();
     let node = cluster.node(leader).clone();
     let proposal = tokio::spawn(async move { node.propose("held by two", TIMEOUT).await });
     until("the entry at two", async || cluster.node(others[0]).status().last_log > held).await;

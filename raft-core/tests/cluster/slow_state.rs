@@ -65,8 +65,10 @@ async fn readers_that_wait_for_a_slow_command_stop_no_heartbeat() {
         let leader = leader.clone();
         tokio::spawn(async move { leader.read_local(|sum| sum.0).await.unwrap() })
     });
-    let (before, next) = (leader.status(), propose(5));
-    cluster.wait("another commit", || leader.status().committed > before.last_log).await;
+    cluster.wait("its commit", || leader.status().committed > leader.node().applied()).await;
+    let before = leader.status();
+    let next = propose(5);
+    cluster.wait("another commit", || leader.status().committed > before.committed).await;
     assert!(readers.iter().all(|reader| !reader.is_finished()));
     HELD.store(0, Ordering::SeqCst);
     let (slow, next) = (slow.await.unwrap(), next.await.unwrap());

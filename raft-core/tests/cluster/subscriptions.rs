@@ -128,10 +128,8 @@ async fn a_command_that_a_session_repeats_or_refuses_is_not_told() {
     let stranger = node.resume_session([9; 16].into(), 1);
     let refused = stranger.propose("refused", TIMEOUT).await.unwrap_err();
     assert!(matches!(refused, ProposeError::SessionExpired { .. }), "{refused}");
-    session.propose("last", TIMEOUT).await.unwrap();
-    let log = cluster.node(leader).status().last_log;
-    until("all members", async || (1..=3).all(|id| cluster.node(id).applied().index >= log.index))
-        .await;
+    let last = session.propose("last", TIMEOUT).await.unwrap().position;
+    until("all members", async || (1..=3).all(|id| cluster.node(id).applied() >= last)).await;
     for id in 1..=3 {
         let mut all = cluster.node(id).subscribe(Some(Position::default()));
         assert_eq!(following(&mut all, 2).await, ["applied", "last"]);

@@ -154,8 +154,7 @@ async fn members_are_upgraded_one_by_one_and_the_first_converts_a_snapshot_of_th
     for node in [&two, &three] {
         node.read(TIMEOUT, Bank::audit).await.unwrap();
         node.node().take_snapshot().await.unwrap();
-        let oldest =
-            async || node.node().subscribe(Some(one.node().status().last_log)).next().await;
+        let oldest = async || node.node().subscribe(Some(one.node().applied())).next().await;
         until("a purged log", async || oldest().await.is_err()).await;
     }
 

@@ -51,7 +51,7 @@ fn an_overloaded_leader_refuses_a_release_for_certain_and_keys_pass_in_both_dire
         }
         // The leader learns its pace, and then takes work for ten seconds.
         runtime.block_on(add(first)).unwrap();
-        let logged = own.node().status().last_log.index;
+        let logged = own.node().applied().index;
         let backlog = Vec::from_iter((first + 1..=first + 100).map(add));
         let is_logged = || own.node().status().last_log.index >= logged + 90;
         eventually("the backlog", || is_logged().then_some(()));
