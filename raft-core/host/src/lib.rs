@@ -114,6 +114,7 @@ pub mod backups {}
 /// [runbook]: crate#other-documents
 /// [tenants]: crate::tenants
 /// [tutorial]: crate::tutorial
+/// [upgrading]: crate#other-documents
 ///
 #[doc = include_str!("../README.md")]
 pub mod reference {}

@@ -20,8 +20,9 @@ use crate::membership::registry::MemberRegistry;
 use crate::telemetry::metrics::{Metrics, Rpc};
 use crate::telemetry::observer::Observer;
 use crate::transport::channels::{Channels, MESSAGE_MAX_BYTES};
-use crate::transport::format::{FORMAT, check_reader, check_rules};
+use crate::transport::format::{FORMAT, check_reader};
 use crate::types::checked_types::CheckedTypes;
+use crate::types::upgrade::RULES;
 
 /// Generated client of one node.
 pub(crate) type RaftClient = RaftServiceClient<Channel>;
@@ -167,6 +168,12 @@ impl MemberClient {
             Err(error) => Err(Status::internal(error.to_string())),
         }
     }
+}
+
+/// Refuses a member that would stop at an entry of the engine. A leader proposes those without
+/// asking, and sends its log only to members that have passed this check.
+fn check_rules(member: NodeId, rules: u32) -> Result<(), CallerRejected> {
+    if rules < RULES { Err(CallerRejected::TooOld(member)) } else { Ok(()) }
 }
 
 /// Creates a client for calls over `channel`, with the size limit of messages between members.

@@ -2,7 +2,8 @@
 
 use crate::builder::NodeBuilder;
 
-/// Does for one node what [`ClusterPlan::keep_old_rules`](crate::testing::ClusterPlan::keep_old_rules) does.
+/// Does for one node what [`keep_old_rules`](crate::testing::ClusterPlan::keep_old_rules) does for
+/// a cluster.
 pub fn keep_old_rules(mut builder: NodeBuilder, keep: bool) -> NodeBuilder {
     builder.options.keep_old_rules = keep;
     builder

@@ -4,10 +4,7 @@
 //! version, which changes with the application (`proposals/proposer.rs` holds back versions that
 //! are too new).
 
-use raft_core_types::member::NodeId;
-
 use crate::error::CallerRejected;
-use crate::types::upgrade::RULES;
 
 /// Format in which this node sends entries and snapshots, and the only one that it reads.
 pub(crate) const FORMAT: u32 = 1;
@@ -20,12 +17,6 @@ pub(crate) fn check_reader(oldest: u32, newest: u32) -> Result<(), CallerRejecte
         true => Ok(()),
         false => Err(CallerRejected::Formats { oldest, newest, sent: FORMAT }),
     }
-}
-
-/// Refuses a member that would stop at an entry of the engine. A leader proposes those without
-/// asking, and sends its log only to members that have passed this check.
-pub(crate) fn check_rules(member: NodeId, rules: u32) -> Result<(), CallerRejected> {
-    if rules < RULES { Err(CallerRejected::TooOld(member)) } else { Ok(()) }
 }
 
 #[cfg(test)]

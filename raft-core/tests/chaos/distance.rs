@@ -171,11 +171,10 @@ async fn short_election_timeouts_get_three_heartbeats() {
             config.quorum_loss_probe_interval = millis(2 * max);
         });
         let ledgers = Ledgers::default();
-        let cluster = plan.prepare(move |id, _| ledgers.open(id));
-        start(&cluster, &[], Duration::ZERO).await;
-        cluster.agree().await;
-
+        let cluster = plan.start(move |id, _| ledgers.open(id)).await;
         let leader = cluster.leader().await;
+        cluster.node(leader).propose("first", cluster.timeout()).await.unwrap();
+
         for _ in 0..50 {
             sleep(millis(max / 11)).await;
             let silence = cluster.node(leader).silence(leader % 3 + 1).unwrap();

@@ -19,6 +19,7 @@ use tonic::{Response, Status};
 use tonic_prost::ProstCodec;
 
 use super::harness::{Cluster, event, steady};
+use super::proxy::Mode;
 
 /// Stands in front of a member. It passes hellos on with other `rules`, and counts all other calls.
 #[derive(Clone)]
@@ -69,21 +70,26 @@ async fn disguise(cluster: &Cluster, id: u64) -> Disguise {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_before_the_present_rules_is_refused_until_it_is_upgraded() {
-    let cluster = Cluster::prepare_on_tcp(3, steady).await;
-    cluster.start(3).await;
-    let old = disguise(&cluster, 3).await;
+    let cluster = Cluster::formed_on_tcp(steady).await;
+    let id = 3;
+    cluster.halt_each(1..=3).await;
+    cluster.proxy(id).set(Mode::Cut);
     cluster.start(1).await;
-    let mut events = cluster.node(1).events();
     cluster.start(2).await;
+    let leader = cluster.leader().await;
+    let mut events = cluster.node(leader).events();
 
-    cluster.node(1).bootstrap().await.unwrap();
-    cluster.insist(1, "beside the old member").await;
+    cluster.start(id).await;
+    let old = disguise(&cluster, id).await;
+    cluster.proxy(id).set(Mode::Pass);
+
+    let is_refused = |event: &Event| match event {
+        Event::Refused { by, why } => *by == id && why.contains("before 0.1.2"),
+        _ => false,
+    };
+    event(&mut events, is_refused).await;
+    cluster.insist(leader, "beside the old member").await;
     assert_eq!(old.other_calls.load(Ordering::Relaxed), 0);
-    event(
-        &mut events,
-        |event| matches!(event, Event::Refused { by: 3, why } if why.contains("before 0.1.2")),
-    )
-    .await;
 
     old.rules.store(2, Ordering::Relaxed);
     until("the leader calls it", async || old.other_calls.load(Ordering::Relaxed) > 0).await;

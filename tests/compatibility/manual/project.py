@@ -104,7 +104,11 @@ def library(pages: Path) -> str:
     items = []
     for page in pages_with_rust(pages):
         name = re.sub(r"\W", "_", str(page.relative_to(pages))).lower()
-        items.append(f"#[doc = include_str!({json.dumps(str(page))})]\npub mod {name} {{}}\n")
+        text = page.read_text("utf-8")
+        # The program on the front pages needs arguments, which manual.sh gives it later.
+        if page.parent == pages:
+            text = text.replace("```rust\n", "```rust,no_run\n")
+        items.append(f"#[doc = {json.dumps(text, ensure_ascii=False)}]\npub mod {name} {{}}\n")
     # A page shows these without their `main`.
     for recipe in sorted(pages.glob("**/tests/recipes/*.rs")):
         block = f'concat!("```\\n", include_str!({json.dumps(str(recipe))}), "```")'

@@ -84,6 +84,9 @@ async fn wrong_requests_get_a_code_and_subscribers_leave_room_for_commands() {
     let _running = alice.run_with(&[]);
     let mut socket = Socket::of(&alice);
     assert_eq!(socket.ask(r#"{"command":"link","ignored":1}"#)["ok"]["kind"], "link");
+    let peeked = socket.ask(json!({ "command": "read", "peek": false }));
+    assert_eq!(peeked["err"]["code"], "error-request");
+    assert!(peeked["err"]["message"].as_str().unwrap().contains("unknown field `peek`"));
     for (request, code) in [
         ("no JSON", "error-request"),
         (r#"{"command":"send","to":"alice","txet":"x"}"#, "error-request"),
@@ -94,9 +97,6 @@ async fn wrong_requests_get_a_code_and_subscribers_leave_room_for_commands() {
     ] {
         assert_eq!(socket.ask(request)["err"]["code"], code);
     }
-    let peeked = socket.ask(json!({ "command": "read", "peek": false }));
-    assert_eq!(peeked["err"]["code"], "error-request");
-    assert!(peeked["err"]["message"].as_str().unwrap().contains("unknown field `peek`"));
     let mut subscribers = Vec::new();
     for _ in 0..40 {
         let mut socket = Socket::of(&alice);

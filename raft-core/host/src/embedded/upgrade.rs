@@ -1,6 +1,6 @@
 //! `upgrade`: the steps that turn on what an older raft-core could not apply.
 
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 use raft_core_ops::cli::confirmation::Confirmation;
 use raft_core_ops::cli::output::result;
 use raft_core_ops::commands::particulars::Target as _;
@@ -16,40 +16,32 @@ use crate::embedded::particulars::TargetArgs;
 pub(crate) enum UpgradeCommand {
     /// Let idempotency keys outlast outages, and refuse other requests under them. This cannot
     /// be undone.
-    Finish(Step),
+    Finish(TargetArgs),
     /// Switch the tables to strict mode, in which keys sort by their `Ord`. All nodes must run.
     /// Nothing changes if the rows do not suit it.
-    Strict(Step),
-}
-
-#[derive(Args)]
-pub(crate) struct Step {
-    #[command(flatten)]
-    confirmation: Confirmation,
-    #[command(flatten)]
-    target: TargetArgs,
+    Strict {
+        #[command(flatten)]
+        confirmation: Confirmation,
+        #[command(flatten)]
+        target: TargetArgs,
+    },
 }
 
 impl UpgradeCommand {
     pub(super) async fn run(self, program: Program) -> anyhow::Result<()> {
-        let (Self::Finish(Step { confirmation, target })
-        | Self::Strict(Step { confirmation, target })) = &self;
+        let (Self::Finish(target) | Self::Strict { target, .. }) = &self;
         let node = target.node(program, SORT_TIMEOUT)?;
         let request = FinishUpgradeRequest {};
-        if let Self::Finish(_) = self {
-            confirmation.ask("Idempotency keys get new rules. This cannot be undone.")?;
-            node.call(async |to| UpgradeServiceClient::new(to).finish_upgrade(request).await)
-                .await?;
-            result(target.wants_json(), &json!({ "finished": true }), "The upgrade is finished.");
-        } else {
+        if let Self::Strict { confirmation, .. } = &self {
             confirmation.ask("Writes wait while the tables are sorted. This cannot be undone.")?;
             node.call(async |to| UpgradeServiceClient::new(to).enable_strict_mode(request).await)
                 .await?;
-            result(
-                target.wants_json(),
-                &json!({ "strict": true }),
-                "The tables are in strict mode.",
-            );
+            let done = "The tables are in strict mode.";
+            result(target.wants_json(), &json!({ "strict": true }), done);
+        } else {
+            node.call(async |to| UpgradeServiceClient::new(to).finish_upgrade(request).await)
+                .await?;
+            result(target.wants_json(), &json!({ "finished": true }), "The upgrade is finished.");
         }
         Ok(())
     }

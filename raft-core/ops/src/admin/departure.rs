@@ -228,7 +228,9 @@ mod tests {
         ] {
             let member = |(place, state): (usize, char)| {
                 let checks = vec![Check { is_met: state != 'c', ..Check::default() }];
-                let status = (state != 'a').then(|| ManagerStatus { checks, ..Default::default() });
+                let status =
+                    ManagerStatus { checks, has_caught_up: Some(true), ..Default::default() };
+                let status = (state != 'a').then_some(status);
                 Member {
                     node_id: place as u64,
                     is_voter: state != 's',
@@ -254,6 +256,7 @@ mod tests {
                     checks: vec![Check { is_met: state != 'c', ..Check::default() }],
                     accepts_vote: state != 'n',
                     stop_requested: state == 'l',
+                    has_caught_up: Some(true),
                     ..ManagerStatus::default()
                 };
                 let status = (state != 'a').then_some(status);

@@ -15,8 +15,8 @@ const PRIVATE_KEY: &str = "AGE-SECRET-KEY-";
 /// Size at which a file is no list of keys.
 const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 
-const EXPECTED_IDENTITY: &str = "expected a file from `age-keygen`, with each private key whole and \
-    on its own line (if the file is encrypted, pipe `age --decrypt FILE` into `--identity -`)";
+const EXPECTED_IDENTITY: &str = "expected a file from `age-keygen`, with each private key whole \
+    and on its own line (if the file is encrypted, pipe `age --decrypt FILE` into `--identity -`)";
 
 #[cfg(not(feature = "encryption"))]
 const NOT_BUILT: &str = "this program was built without the feature `encryption` of raft-core-host";

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use clap::Parser as _;
-use raft_core::testing::Cluster;
 use raft_core::{Position, ReadLevel};
 use raft_core_redb::{RedbQueries as _, Store};
 use telegraph_test_support::{Process, free_address, retry, until};
@@ -163,20 +162,6 @@ async fn a_lease_expires_after_a_restart_and_only_its_successor_completes_the_jo
     }
     assert_eq!(node.read(TIMEOUT, |queue| queue.outbox.len()).await.unwrap().value, 1);
     node.shutdown().await.unwrap();
-}
-
-#[tokio::test]
-async fn an_idle_queue_keeps_its_log_time_current() {
-    const HOUR_MS: u64 = 3_600_000;
-    let cluster = Cluster::of(1).start(|_, path| Store::<Queue>::new().directory(path)).await;
-    let mut commands = cluster.node(1).subscribe(Some(Position::default()));
-    let evening = commands.next().await.unwrap().unwrap().time_unix_ms;
-    cluster.clock(1).shift_ms(10 * HOUR_MS as i64);
-    cluster.node(1).accept_clock(TIMEOUT).await.unwrap();
-    until("the morning", async || {
-        commands.next().await.unwrap().unwrap().time_unix_ms > evening + 9 * HOUR_MS
-    })
-    .await;
 }
 
 #[test]

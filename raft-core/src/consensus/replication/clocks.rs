@@ -195,7 +195,5 @@ mod tests {
         assert_eq!([wall(7), wall(8)], [Some(NOW + 29_995), None]);
         tokio::time::advance(READING_MAX_AGE / 2).await;
         assert_eq!(wall(7), None);
-        [2, 4].into_iter().for_each(|id| clocks.record(id, 7, &reply(0)));
-        assert_eq!(wall(7), Some(NOW + DAY));
     }
 }

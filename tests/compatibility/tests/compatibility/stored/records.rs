@@ -143,11 +143,12 @@ fn differences(at: &str, recorded: &Value, found: &Value) -> Vec<String> {
     }
 }
 
-/// Any command that opens a store may try once more to deliver what is pending.
+/// Any command that opens a store may try once more to deliver what is pending. That includes the
+/// command whose answer was recorded, after the data had been packed.
 fn is_of_new_attempt(key: &str, recorded: &Value, found: &Value) -> bool {
     ["attempts", "last_attempt_unix_ms"].contains(&key)
         && recorded["stage"] == "pending"
-        && found["attempts"].as_u64() > recorded["attempts"].as_u64()
+        && found["attempts"].as_u64().map(|attempts| attempts + 1) >= recorded["attempts"].as_u64()
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn a_restore_reaches_its_moment_or_names_the_last_one_that_it_can() {
         site.ends(&format!("{TRY} --max-log-age 1h"), 0, &holds(3));
         site.ends(&format!("{TRY} --max-log-age 1ms"), 1, "outside --max-log-age");
         site.ends(&format!("{TRY} --until {time}"), 0, &holds(2));
-        site.ends(&format!("{TRY} --before 2999-01-01T00:00Z"), 1, "does not reach");
+        site.ends(&format!("{TRY} --before 2999-01-01T00:00:00Z"), 1, "does not reach");
         site.ends(&format!("{TRY} --before 2027-01-01T00:00"), 2, "seconds and a zone");
         site.ends(&format!("{TRY} --until T77-I{}", bob.index), 1, "check the position");
         fs::write(site.path("other"), OTHER).unwrap();
@@ -94,7 +94,7 @@ fn a_restore_reaches_its_moment_or_names_the_last_one_that_it_can() {
         write(site, "dave");
         let said = site.ends(&restore(2, "b --latest"), 0, site.either("2 accounts", "1 command"));
         assert!(!said.contains("warning"), "{said}");
-        let said = site.ends(&format!("{TRY} --before 2999-01-01T00:00Z"), 1, "none has this");
+        let said = site.ends(&format!("{TRY} --before 2999-01-01T00:00:00Z"), 1, "none has this");
         assert!(!said.contains("--until"), "{said}");
 
         // Without its backup, that history must not give way to the abandoned one.
