@@ -4,7 +4,8 @@
 #
 #   deploy/data.sh backup FILE           writes the newest data to a file on this machine
 #   deploy/data.sh list                  lists the backups of all hosts and of the bucket, the newest last
-#   deploy/data.sh restore FILE [--yes]  goes back to a file on this machine, or to an entry of the list
+#   deploy/data.sh restore FILE [--yes]  goes back to a file on this machine, to an entry of the list, or
+#                                        to the newest state in the bucket's URL or in HOST:/backups
 #   deploy/data.sh try-restore FILE      loads the same on this machine, and changes nothing; with
 #                                        --max-age TIME, fails if the full backup is older
 #   deploy/data.sh recover               shows what is left after the loss of the quorum; with
@@ -13,9 +14,9 @@
 #                                        on the other hosts, and moves their data into subfolders
 #
 # With --from WORD, backup and recover use only the data of that host, manager or cluster. A recovery then
-# goes on although the bucket has later writes.
+# goes on although the bucket has later writes, or cannot be read.
 # With --before MOMENT, --until MOMENT or --latest, a restore goes on through the archived log. MOMENT is a
-# position, or a time with its zone. FILE may then also be the bucket's URL, or HOST:/backups.
+# position, or a time with its zone. --past NUMBER chooses among the pasts of one folder.
 # If the backup that this chooses is damaged, name an earlier entry of the list.
 # An encrypted backup needs --identity FILE (- is the standard input). That key stays on this machine.
 [ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
@@ -241,6 +242,9 @@ start_managers() {
 
 # Replaces the cluster by one from the backup that `sender` has at a path.
 replace_cluster() {
+  # A state that the operator has chosen is not compared with the stack's archived log again.
+  local unseen=(--backup-url= --backup-dir=/nowhere)
+  [[ ${words[0]} == recover ]] || needs_choice || unseen=()
   for first in $(voter_services); do
     target=$(free_home "$first")
     [[ -z $target ]] || break
@@ -250,8 +254,9 @@ replace_cluster() {
   stop_managers
   step "restoring $first-1 on $(host_name "$target")"
   managers_job "${receiver[@]}" --hostname "$first-1" "$(runnable_image "$first")" \
-    restore "/data/$now.incoming" --data-dir "/data/restored-$now" >/dev/null
-  remember restoring-options "${moment[*]@Q}${identity:+ --identity ${identity@Q}} "
+    restore "/data/$now.incoming" --data-dir "/data/restored-$now" "${unseen[@]}" >/dev/null ||
+    refuse "If that names another backup or moment, give it to deploy/data.sh restore."
+  remember restoring-options "${moment[*]@Q}${past:+ $past}${identity:+ --identity ${identity@Q}} "
   remember restoring "$file"
   in_parallel "$hosts" on_volumes reset --restored "restored-$now"
   settle_services
@@ -275,17 +280,27 @@ send_from_here() {
 open_here() (
   [[ $identity == - ]] || exec <"${identity:-/dev/null}"
   docker run --rm --interactive --network none "${sender[@]:1}" --volume "$scratch:/tmp" "$tool" \
-    "$@" ${identity:+--identity -} "${moment[@]}"
+    "$@" ${identity:+--identity -} "${moment[@]}" ${past:+"$past"}
 )
-
-# Warns if the backup that `sender` has at `path` is of another history than that host's backups.
-compare_history() {
-  job "${sender[@]}" --user 0 --mount "$(backups_mount)" "$tool" \
-    volume compare "$path" --backup-dir /backups
-}
 
 # Succeeds if the program has to choose the files, for a moment or for the newest state of a place.
 needs_choice() { ((${#moment[@]})) || [[ -n $wants_newest ]]; }
+
+# Runs a job with `volume compare`, and fails if a restore would drop the archived log after `file`.
+compare() {
+  local position
+  position=$("$@")
+  [[ -n $position && ${words[0]} == restore ]] && ! needs_choice || return 0
+
+  local command="deploy/data.sh restore ${file@Q}${identity:+ --identity ${identity@Q}}"
+  refuse "$(printf '%s\n' "Nothing was changed, because the archived log goes beyond this backup. To keep those writes:" \
+    "  $command --latest" "To go back to this backup, without them:" "  $command --until $position")"
+}
+
+# Warns if the backup that `sender` has at `path` is of another history than that host's backups.
+compare_history() {
+  compare job "${sender[@]}" --user 0 --mount "$(backups_mount)" "$tool" volume compare "$path" --backup-dir /backups
+}
 
 locate_here() {
   file=$(realpath "$file")
@@ -295,6 +310,8 @@ locate_here() {
     path+=/${file##*/}
   else
     send_from_here "$file"
+    # The decrypted copy will have lost its folder.
+    [[ -z $identity || ${words[0]} != restore ]] || compare_history
   fi
 }
 
@@ -303,7 +320,7 @@ locate_in_bucket() {
   if needs_choice; then
     managers_job "${receiver[@]}" "$tool" volume pack "$file" /files/fetched "${moment[@]}"
   else
-    managers_job "$(this_host)" "$tool" volume compare "$file"
+    compare managers_job "$(this_host)" "$tool" volume compare "$file"
     managers_job "${receiver[@]}" "$tool" volume fetch "$file" /files/fetched >/dev/null
   fi
   send_from_here "$scratch/fetched"
@@ -331,6 +348,7 @@ locate_at_host() {
 
 # Lets `sender` have at `path` what `file` and `moment` need. It may be encrypted, or a bundle.
 gather() {
+  [[ -f $file || $file == *.backup || $file == *.backup.age ]] || ((${#moment[@]})) || wants_newest=yes
   receiver=("$(this_host)" "${as_caller[@]}" --mount "$(files_mount "$scratch/fetched")")
   if [[ -f $file ]] || { [[ -d $file ]] && needs_choice; }; then
     locate_here
@@ -339,12 +357,13 @@ gather() {
   else
     locate_at_host
   fi
+  [[ -z $wants_newest || -z $(base_of_bundle) ]] || moment=(--latest)
 }
 
 # Makes `file`, up to `moment`, a plain backup that `sender` has at `path`.
 locate() {
   gather
-  if [[ -n $identity ]] || ((${#moment[@]})); then
+  if [[ -n $identity ]] || needs_choice; then
     open_here volume fetch "$path" /tmp/plain.backup
     send_from_here "$scratch/plain.backup"
   fi
@@ -358,15 +377,13 @@ base_of_bundle() {
 
 try_restore() {
   local base
-  [[ -f $file || $file == *.backup || $file == *.backup.age ]] || ((${#moment[@]})) || wants_newest=yes
   gather
   base=$(base_of_bundle)
   if [[ -n $base ]]; then
     # The joined file has the time of its last command. --max-age needs that of the full backup's name.
     mkdir "$scratch/${base%/*}"
-    [[ -z $wants_newest ]] || moment=(--latest)
     open_here volume fetch "$path" "/tmp/$base"
-    path=/tmp/$base identity='' moment=()
+    path=/tmp/$base identity='' moment=() past=''
   fi
   open_here backups "$path" --try-restore ${max_age:+"$max_age"}
 }
@@ -385,18 +402,18 @@ restore() {
   replace_cluster "$path"
 }
 
-# Fails if the bucket has writes that the survivor lacks, unless the operator has chosen with --from.
+# Fails if the bucket has writes that the survivor lacks, or may have them, unless the operator has chosen with --from.
 check_bucket() {
   local better
   [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || return 0
   if ! better=$(managers_job "$holder" --mount "$(data_mount "$survivor")" "$tool" volume newer /data "$TELEGRAPH_BACKUP_URL"); then
-    echo "warning: the bucket was not compared with this data, and may have later writes" >&2
+    echo "The bucket was not compared with this data, and may have later writes. Try again when it answers." >&2
+  elif [[ -n $better ]]; then
+    printf '%s\n' "The bucket has later writes of this cluster, which a recovery loses. This keeps them:" \
+      "  deploy/data.sh restore $better" >&2
+  else
     return 0
   fi
-
-  [[ -n $better ]] || return 0
-  printf '%s\n' "The bucket has later writes of this cluster, which a recovery loses. This keeps them:" \
-    "  deploy/data.sh restore $better" >&2
   [[ -n $from ]] || refuse "Nothing was changed. To recover without them:"$'\n'"  deploy/data.sh recover --accept-loss --from $cluster"
 }
 
@@ -438,13 +455,15 @@ set_aside() {
   echo "That data is now in folders replaced-TIME of its volumes. To start the managers of $1: deploy/up.sh --no-people"
 }
 
-words=() moment=() wants_newest='' from='' identity='' max_age='' is_confirmed='' accepts_loss='' replicas='' only=''
+words=() moment=() past='' wants_newest='' from='' identity='' max_age='' is_confirmed='' accepts_loss='' replicas='' only=''
 while (($#)); do
   case $1 in
     --from) from=${2:?--from needs a host, a manager or a cluster}; shift ;;
     --identity) identity=${2:?--identity needs the file with your age key}; shift ;;
     --before | --until) moment+=("$1=${2:?$1 needs a position, or a time with its zone}"); shift ;;
     --before=* | --until=* | --latest) moment+=("$1") ;;
+    --past) past=$1=${2:?--past needs a number}; shift ;;
+    --past=*) past=$1 ;;
     --max-age) max_age=$1=${2:?--max-age needs a time such as 26h}; shift ;;
     --max-age=*) max_age=$1 ;;
     --yes) is_confirmed=yes ;;
@@ -457,8 +476,9 @@ while (($#)); do
 done
 [[ ${words[0]:-}/${#words[@]} =~ ^((backup|restore|try-restore|set-aside)/2|(list|recover)/1)$ ]] || { usage >&2; exit 2; }
 file=${words[1]:-}
+[[ -z $past ]] || ((${#moment[@]})) || moment=(--latest)
 [[ ${#moment[@]}/${words[0]} =~ ^(0/.*|1/.*restore)$ ]] ||
-  refuse "only restore and try-restore take --before, --until or --latest, and only one of them" || exit 2
+  refuse "only restore and try-restore take --past, and --before, --until or --latest, and only one of them" || exit 2
 [[ -z $max_age || ${words[0]} == try-restore ]] || refuse "only try-restore takes --max-age" || exit 2
 [[ ${identity:--} == - || -r $identity ]] || refuse "cannot read $identity" || exit 2
 

@@ -19,8 +19,6 @@ deploy() (
     if [[ -n ${2:-} ]]; then new=$(image_id "$2"); else new=$(current_image); fi || exit
     check_rollout "$1" "$new" || exit
   fi
-  # Only a new stack gets this by default: a further variable would restart an existing one.
-  has_stack || export TELEGRAPH_WAIT_FOR_RESTORE=${TELEGRAPH_WAIT_FOR_RESTORE-true}
   save_settings && remember authorities "$(authorities)" || exit
   # A mode that was set with `docker service update` stays.
   grep --quiet TELEGRAPH_REGISTRATION "$1" || : "${TELEGRAPH_REGISTRATION:=$(given_registration)}"

@@ -2,15 +2,16 @@
 # Sets up one server for friends: a manager with registration by invitation and daily backups, and a
 # relay. Run it as root on a machine with systemd. Packages install it as telegraph-setup.
 #
-#   setup.sh HOST [--port PORT] [--relay-port PORT] [--programs DIR] [--restore FILE|URL [--identity FILE|-]]
+#   setup.sh HOST [--port PORT] [--relay-port PORT] [--programs DIR] [--restore FILE|DIR|URL [--identity FILE|-]]
 #            [--backup-url s3://BUCKET/PREFIX|off] [--s3 FILE] [--backup-recipients AGE_KEY,...|off]
-#            [--backup-log-every TIME|off] [--before MOMENT|--until MOMENT|--latest]
+#            [--backup-log-every TIME|off] [--before MOMENT|--until MOMENT|--latest] [--past NUMBER]
 #   setup.sh --uninstall
 #
 # HOST is the name or IP address by which people reach this machine. The ports are 8000 and 7443 unless
 # given. --programs installs telegraph-manager and telegraph-relay from DIR.
 # Running it again keeps keys, accounts and settings, and prints another invitation link.
-# --restore starts from a backup, on a machine that has your copy of /etc/telegraph and no accounts.
+# --restore starts from a backup, or from the newest state in a directory or bucket, on a machine that has your
+# copy of /etc/telegraph and no accounts.
 # --backup-url uploads the backups, with the AWS variables in the file of --s3.
 # --backup-recipients encrypts them. A restore then needs --identity, the private key, which is not stored.
 # --backup-log-every archives the log too. With --before, --until or --latest, --restore goes on through it.
@@ -54,7 +55,7 @@ check_arguments() {
   done
   [[ -z $s3_file ]] || read_s3_file
   [[ -z $identity || -n $backup ]] || fail "--identity belongs to --restore" 2
-  [[ ${#moment[@]} == 0 || -n $backup ]] || fail "--before, --until and --latest belong to --restore" 2
+  [[ ${#moment[@]} == 0 || -n $backup ]] || fail "--before, --until, --latest and --past belong to --restore" 2
 }
 
 # Sets `s3_lines`. This script is installed alone, so it cannot use bucket.sh.
@@ -175,7 +176,6 @@ create_settings() {
 name = "manager-1"
 data-dir = "$data"
 backup-dir = "/var/lib/telegraph-backups"
-wait-for-restore = true
 ca = "$etc/ca.pem"
 cert = "$etc/manager.pem"
 key = "$etc/manager.key"
@@ -226,24 +226,30 @@ check_for_lost_data() {
   health=$(telegraph-manager health --config "$config" 2>&1) || true
   [[ $health != *'holds backups'* ]] || fail "the manager has backups but no data, and waits for a restore:
 $health
-To do so, run this command again with '--restore FILE'"
+To do so, run this command again with '--restore DIRECTORY'"
 }
 
 # Accounts that exist are never replaced, so that a repeated command does not undo later changes.
 restore() {
-  local staged=restored-$$
+  local staged=restored-$$ position ending=''
   [[ -z $(telegraph-manager volume describe "$data") ]] || fail "nothing was restored, because $data has data. To keep it, leave out
 --restore. To give it up, run 'systemctl stop telegraph-manager', and move its contents away"
-  if [[ $backup == s3://* || -n $identity${moment[*]} ]]; then
-    # Only the name of the original shows its history.
-    with_s3 telegraph-manager volume compare "$backup"
-    with_s3 telegraph-manager volume fetch "$backup" "$scratch/fetched.backup" ${identity:+"--identity=$identity"} "${moment[@]}"
+  if [[ ! -f $backup || -n $identity${moment[*]} ]]; then
+    # Only the name of the original shows its history and its archived log.
+    position=$(with_s3 telegraph-manager volume compare "$backup")
+    [[ -z $position || -n ${moment[*]} ]] || fail "nothing was restored, because the archived log goes beyond this backup.
+To keep those writes, add --latest. To go back to this backup, add --until $position"
+    ending=$(with_s3 telegraph-manager volume fetch "$backup" "$scratch/fetched.backup" ${identity:+"--identity=$identity"} "${moment[@]}")
+    [[ -z $ending ]] || echo "$ending"
     backup=$scratch/fetched.backup
   fi
+  # The copy has the chosen state, although the archived log may go on.
+  if [[ $ending =~ T[0-9]+-I[0-9]+ ]]; then moment=("--until=${BASH_REMATCH[0]}"); fi
   telegraph-manager volume check "$backup"
   systemctl stop telegraph-manager
   install -d -m 700 -o telegraph -g telegraph "$data" "$data/$staged"
-  with_s3 telegraph-manager restore "$backup" --config "$config" --data-dir "$data/$staged" | sed -n 1p
+  with_s3 telegraph-manager restore "$backup" --config "$config" --data-dir "$data/$staged" "${moment[@]}" | sed -n 1p ||
+    fail "if that names another backup or moment, give it to this command"
   telegraph-manager volume reset --restored "$staged" "$data"
 }
 
@@ -299,8 +305,9 @@ while (($#)); do
     --backup-url) url=${2:?--backup-url needs s3://BUCKET/PREFIX or off}; shift ;;
     --backup-recipients) recipients=${2:?--backup-recipients needs age keys or off}; shift ;;
     --backup-log-every) log_every=${2:?--backup-log-every needs a time such as 10s, or off}; shift ;;
+    --past) moment+=("$1=${2:?--past needs a number}"); shift ;;
     --before | --until) moment+=("$1=${2:?$1 needs a position, or a time with its zone}"); shift ;;
-    --before=* | --until=* | --latest) moment+=("$1") ;;
+    --before=* | --until=* | --past=* | --latest) moment+=("$1") ;;
     --s3) s3_file=${2:?--s3 needs a file}; shift ;;
     --uninstall) uninstalls=yes ;;
     -h | --help) usage; exit ;;
@@ -316,8 +323,7 @@ done
 [[ -z $uninstalls ]] || { uninstall; exit; }
 if [[ -n $backup && $backup != s3://* ]]; then
   backup=$(realpath -m -- "$backup")
-  [[ -f $backup || (-d $backup && ${#moment[@]} -gt 0) ]] ||
-    fail "$backup is no file. 'telegraph-manager backups DIR' lists the backups of a directory" 2
+  [[ -f $backup || -d $backup ]] || fail "$backup is neither a file nor a directory" 2
 fi
 [[ -z $backup || -e $config ]] || fail "first put your copy of $etc in its place: people trust only the keys in it"
 if [[ -e $config ]]; then check_earlier_run; else check_first_run; fi

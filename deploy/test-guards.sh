@@ -82,6 +82,20 @@ test_a_restore_warns_of_another_history_before_it_asks() {
   ends 2 '^This stops all managers' "$work/data.sh" restore b:/backups/right.backup
 }
 
+test_a_restore_of_one_file_stops_nothing_while_the_archived_log_goes_beyond_it() {
+  mock_job() { [[ $* != *'volume compare '*early* ]] || echo T1-I5; }
+  export -f mock_job
+  export TELEGRAPH_BACKUP_URL=s3://bucket
+  local file both='early.backup. .*--latest.*early.backup. .*--until T1-I5$'
+  touch "$work/early.backup"
+  for file in {"$work",b:/backups,s3://bucket}/early.backup; do
+    ends 1 "$both" "$work/data.sh" restore "$file" --yes
+    ends 1 "$both" "$work/data.sh" restore "$file" --yes --identity -
+    ends 2 'Confirm with --yes' "$work/data.sh" restore "$file" --until T1-I5
+    ends 0 '^$' "$work/data.sh" try-restore "$file"
+  done
+}
+
 test_data_that_could_bring_the_quorum_back_is_not_deleted() {
   # shellcheck source=/dev/null
   source "$work/common.sh"
@@ -176,6 +190,8 @@ END
   echo key >"$work/key"
   ends 0 "/tmp/$packed --identity - --latest <key>.*backups /tmp/$packed --try-restore --max-age=26h <>$" "${try[@]}" s3://bucket
   ends 0 'backups /files/trial --try-restore --max-age=26h --identity - <key>$' "${try[@]}" "$work/trial"
+  ends 2 '/tmp/plain.backup --latest <>.*Confirm with --yes' "$work/trial/data.sh" restore s3://bucket
+  ends 2 '/tmp/plain.backup --latest --past=2 <>' "$work/trial/data.sh" restore s3://bucket --past 2
   ends 2 'only try-restore' "$work/data.sh" restore s3://bucket --latest --max-age=26h
 }
 
@@ -322,7 +338,8 @@ END
   local recover=("$work/recovery/data.sh" recover --accept-loss) better='s3://bucket/aa --latest'
   newer=$better ends 1 "data.sh restore $better.*data.sh recover --accept-loss --from c1$" "${recover[@]}"
   newer=$better ends 9 "data.sh restore $better.stopping" "${recover[@]}" --from c1
-  newer=away ends 9 'bucket was not compared.*stopping' "${recover[@]}"
+  newer=away ends 1 'bucket was not compared.*data.sh recover --accept-loss --from c1$' "${recover[@]}"
+  newer=away ends 9 'bucket was not compared.*stopping' "${recover[@]}" --from c1
   newer='' ends 9 'on b..stopping' "${recover[@]}"
 }
 

@@ -90,7 +90,7 @@ step_without_a() {
   take_over b a
   wait_until "the leader to be missed" refuses "bucket has later writes" on b 'deploy/data.sh recover'
   docker pause "$stack-minio"
-  refuses "the bucket was not compared" on b 'deploy/data.sh recover'
+  refuses "bucket was not compared" on b 'deploy/data.sh recover'
   docker unpause "$stack-minio"
 
   before=$(tasks_at b)

@@ -226,8 +226,8 @@ pub(crate) struct Settings {
     /// Number of scheduled backups to keep [default: 7].
     #[arg(long, env = "TELEGRAPH_BACKUP_KEEP", value_name = "NUMBER")]
     pub(crate) backup_keep: Option<usize>,
-    /// With `true`, no new cluster is formed while --backup-dir or --backup-url holds backups. A
-    /// manager without data then waits for a running or restored cluster [default: false].
+    /// Form no new cluster while --backup-dir or --backup-url holds backups. A manager without data
+    /// then waits for a running or restored cluster [default: true].
     #[arg(long, env = "TELEGRAPH_WAIT_FOR_RESTORE", value_name = "BOOLEAN")]
     #[arg(num_args = 0..=1, default_missing_value = "true")]
     #[arg(value_parser = BoolishValueParser::new())]

@@ -26,7 +26,6 @@ configMapGenerator:
       # Shared machines and network volumes stall at times, which should not cause an election.
       - SEATS_MAX_ROUND_TRIP=1s
       - SEATS_STOP_WAIT=30s
-      - SEATS_WAIT_FOR_RESTORE=true
       - AWS_ACCESS_KEY_ID_FILE=/secrets/s3/access-key-id
       - AWS_SECRET_ACCESS_KEY_FILE=/secrets/s3/secret-access-key
       - AWS_EC2_METADATA_DISABLED=true

@@ -86,7 +86,8 @@ case_large_backup() {
   rm -r data
   refuses identity seats restore "$object"
   refuses '[Cc]ertificate' env -u AWS_CA_BUNDLE seats restore "$object" --identity backup.key
-  TMPDIR=/nonexistent seats restore "$object" --latest --identity backup.key
+  refuses 'archived log goes on' seats restore "$object" --identity backup.key
+  TMPDIR=/nonexistent seats restore "$url" --identity backup.key
   serve
   says '^alice bob$' holders
 }
@@ -136,7 +137,7 @@ case_retention() {
 
   echo "An empty installation with the same settings deletes only its own backups."
   rm -r data
-  serve_with_uploads --backup-keep 1
+  serve_with_uploads --backup-keep 1 --wait-for-restore false
   eventually says '^[1-9]' metric host_last_upload_timestamp_seconds
   first=s3://backups/$(objects | grep -vF "$(basename "${old%/*}")" | sed -n 1p)
   eventually backup_with seats "$url" "$(buy bob)"
@@ -151,7 +152,7 @@ settings_of() {
   flags=(--name "manager-$1" --data-dir "manager-$1" --bootstrap-expect 3 --max-round-trip 1s --advertise "127.0.0.$1"
     --raft-listen "127.0.0.$1:7000" --rest-listen "127.0.0.$1:8000" --discovery-listen off --discovery-host=127.0.0.{1..3}
     --ca certs/ca.pem --cert certs/manager.pem --key certs/manager.key --bcrypt-cost 10
-    --backup-url "$url" --backup-recipients "$recipient" --backup-every 1m --wait-for-restore true)
+    --backup-url "$url" --backup-recipients "$recipient" --backup-every 1m)
 }
 
 manager() { telegraph-manager "${@:2}" --data-dir "manager-$1"; }

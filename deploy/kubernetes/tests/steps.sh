@@ -222,7 +222,8 @@ step_restore_from_a_file_after_mistakes() {
   manual clear
   age-keygen 2>/dev/null | refuses 'seats: .*(key|identit)' ./revive.sh seats-0 restore "$(backup_with seats "$backups" 0)" --identity -
   head -c -10 object.backup | refuses 'seats: ' ./revive.sh seats-0 restore -
-  manual restore-file start
+  position=$(seats backups seats.backup.age --identity backup.key --json | jq --raw-output '"T\(.last.term)-I\(.last.index)"') \
+    manual restore-file start
   cp sold-before-fetch sold
   each_pod_has_all_seats
 }

@@ -170,7 +170,7 @@ def lose_everything() -> None:
     os.environ["LEDGER_BACKUP_RECIPIENTS"] = subprocess.check_output(["age-keygen", "-y", "backup.key"], text=True)
     running[2].terminate()
     assert running.pop(2).wait() == 0
-    schedule = "--backup-dir backups --wait-for-restore"
+    schedule = "--backup-dir backups"
     start(2, schedule)
     until("a scheduled backup exists", lambda: "host_last_backup_timestamp_seconds" in call(2, "/metrics")[1])
     backup = max(Path("backups").rglob("*.backup.age"))

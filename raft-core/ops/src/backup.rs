@@ -7,8 +7,9 @@
 //! old pieces. `listing.rs` reads no more names than a task needs.
 //!
 //! To restore a moment, `choice.rs` chooses the history, `shelf.rs` a backup in it, and `rewind.rs`
-//! joins that with its pieces into an ordinary backup. `trial.rs` loads one into a temporary node.
-//! Before a recovery, `reach.rs` says whether a restore would lose less.
+//! joins that with its pieces into an ordinary backup, once `pasts.rs` has found that they agree.
+//! `trial.rs` loads one into a temporary node. Before a restore or a recovery, `reach.rs` says
+//! whether the archive has more.
 
 #[cfg(feature = "s3")]
 mod answer;
@@ -38,6 +39,7 @@ mod log_lister;
 mod loose;
 pub mod moment;
 pub(crate) mod output;
+mod pasts;
 mod piece;
 pub mod plan;
 pub mod reach;

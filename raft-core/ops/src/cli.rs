@@ -1,6 +1,7 @@
 //! Parts of a command line: values of flags, signals and output.
 
 pub mod assembly;
+pub(crate) mod command_line;
 pub mod confirmation;
 pub mod output;
 pub mod signals;

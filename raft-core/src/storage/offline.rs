@@ -25,6 +25,8 @@ pub mod backup;
 mod backup_file;
 mod backup_steps;
 pub mod contents;
+#[doc(hidden)]
+pub mod digest;
 pub mod error;
 pub mod identity;
 pub(crate) mod image_backup;

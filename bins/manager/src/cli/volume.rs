@@ -64,11 +64,12 @@ pub(crate) enum VolumeCommand {
         /// The backup.
         file: PathBuf,
     },
-    /// Warn, and ask at a terminal, if a backup is of another history than those near it.
+    /// Warn, and ask at a terminal, if a backup is of another history than those near it. Print its
+    /// position if the archived log in its folder goes beyond that.
     Compare(CompareArgs),
     /// Copy a backup to a new file. With --identity, an encrypted one is decrypted.
     Fetch {
-        /// A file, an s3:// URL, or - for standard input.
+        /// A file, a directory, an s3:// URL, or - for standard input.
         source: PathBuf,
         /// File to create.
         file: PathBuf,
@@ -141,10 +142,7 @@ pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
         }
         VolumeCommand::Fetch { source, file, identity, moment } => {
             let identity = identity.read(&source)?;
-            match moment.get() {
-                Some(moment) => bundle::save(&source, moment, identity, file).await?,
-                None => Input::open(&source).await?.save(identity, file).await?,
-            }
+            bundle::save(&source, moment, identity, file).await?;
         }
         VolumeCommand::Pack { source, file, moment } => {
             bundle::pack(&source, moment.get(), &file).await?;

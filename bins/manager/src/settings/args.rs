@@ -89,8 +89,17 @@ pub(crate) struct DestinationArgs {
 
 impl Destination for DestinationArgs {
     fn read(&self, _: Program) -> anyhow::Result<NewNode> {
-        let config = self.settings.read()?.configure()?;
+        let settings = self.settings.read()?;
+        let backup_url = settings.uploads().map(|schedule| schedule.directory);
+        let archives_log = settings.backup_log_every.is_some();
+        let config = settings.configure()?;
         let backup_dir = config.backups.map(|schedule| schedule.directory);
-        Ok(NewNode { config: config.node, attempt: self.attempt, backup_dir })
+        Ok(NewNode {
+            config: config.node,
+            attempt: self.attempt,
+            backup_dir,
+            backup_url,
+            archives_log,
+        })
     }
 }

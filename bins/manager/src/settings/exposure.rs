@@ -20,8 +20,8 @@ impl Settings {
             let why = "needs --join-cluster, because all first members of a list vote".into();
             return Err(ConfigError { field: "never-votes", why });
         }
-        exposure.waits_for_restore = self.wait_for_restore.unwrap_or(false);
-        if exposure.waits_for_restore && !self.has_backups() {
+        exposure.forms_beside_backups = self.wait_for_restore == Some(false);
+        if self.wait_for_restore == Some(true) && !self.has_backups() {
             let why = "needs --backup-dir or --backup-url".into();
             return Err(ConfigError { field: "wait-for-restore", why });
         }

@@ -22,8 +22,8 @@ pub struct Exposure {
     pub never_votes: bool,
     /// Whether the manager serves clients even if its data differs from that of a majority.
     pub no_fence: bool,
-    /// Whether no new cluster is formed while a location of the scheduled backups holds any.
-    pub waits_for_restore: bool,
+    /// Whether a new, empty cluster is formed although a location of the scheduled backups has some.
+    pub forms_beside_backups: bool,
     /// Scheduled backups whose `directory` is an `s3://` URL. Needs `raft-core-ops/s3`.
     pub uploads: Option<BackupSchedule>,
     /// Public keys of age to which backups are encrypted. Needs `raft-core-ops/encryption`.

@@ -4,7 +4,6 @@
 //! words in front of them, such as the machine's name.
 
 use std::path::Path;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use raft_core::Position;
@@ -12,17 +11,13 @@ use raft_core::membership::ClusterId;
 use raft_core::offline::identity::identity;
 use raft_core::offline::log::verify_log;
 use raft_core_ops::admin::query::ANSWER_TIMEOUT;
-use raft_core_ops::backup::reach::reach;
-use tokio::time::timeout;
+use raft_core_ops::backup::reach::Holding;
 
 use crate::operator::particulars::node_at;
 
 /// State of a manager that is ready, and so has a leader.
 pub(super) const SERVING: &str = "serving";
 const FENCED: &str = "fenced";
-
-/// Maximum time for which a recovery waits for the bucket.
-const BUCKET_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns `STATE POSITION CLUSTER`, or `None` if the directory has no data of a cluster. Blocks.
 pub async fn describe(data_dir: &Path) -> Result<Option<String>> {
@@ -50,19 +45,8 @@ pub async fn better_restore(data_dir: &Path, location: &Path) -> Result<Option<S
     let described = describe(data_dir).await?;
     let own = described.as_deref().and_then(Survivor::parse).context("there is no data")?.last;
 
-    let found = identity(data_dir)?;
-    let listed = timeout(BUCKET_TIMEOUT, Box::pin(reach(location, &found))).await;
-    let listed = listed.with_context(|| format!("no answer within {BUCKET_TIMEOUT:?}"))?;
-    let Some(reach) = listed? else { return Ok(None) };
-
-    // An archive has only committed entries. A longer log of an earlier term thus lacks some.
-    let is_further = if own.term == 0 { reach.last.index > own.index } else { reach.last > own };
-    if !is_further {
-        return Ok(None);
-    }
-    let moment = if reach.has_gap { format!("--until {}", reach.last) } else { "--latest".into() };
-    let key = if reach.is_encrypted { " --identity KEY_FILE" } else { "" };
-    Ok(Some(format!("{} {moment}{key}", reach.folder.display())))
+    let reach = Holding::of_node(&identity(data_dir)?, own).exceeded_in(&[location]).await?;
+    Ok(reach.map(|it| it.arguments(false).join(" ")))
 }
 
 pub(super) struct Survivor<'a> {

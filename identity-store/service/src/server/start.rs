@@ -85,7 +85,7 @@ pub(super) fn node(
     let node = NodeBuilder::from(raft_core::Config { readable_version, ..config.node.clone() });
     let node = node.no_fence(exposure.no_fence);
     let node = node.never_votes(exposure.never_votes).keep_log_bytes(backups.keep_log_bytes());
-    if exposure.waits_for_restore { backups.wait_for_restore(node, PROGRAM) } else { node }
+    if exposure.forms_beside_backups { node } else { backups.wait_for_restore(node, PROGRAM) }
 }
 
 fn internal(error: impl std::fmt::Display) -> ManagerError {

@@ -113,7 +113,7 @@ impl<'a> Launch<'a> {
         if let Some(bytes) = KEEP_REPLY_BYTES.size(self.switches) {
             builder = builder.keep_reply_bytes(bytes);
         }
-        if WAIT_FOR_RESTORE.is_on(self.switches) {
+        if !WAIT_FOR_RESTORE.is_off(self.switches) {
             builder = self.backups.wait_for_restore(builder, self.program);
         }
         builder

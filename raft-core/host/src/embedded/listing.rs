@@ -11,7 +11,7 @@ use raft_core::offline::backup::verify_backup;
 use raft_core::offline::contents::BackupContents;
 use raft_core_ops::admin::query::{ANSWER_TIMEOUT, LocalNode, refusal};
 use raft_core_ops::backup::catalogue::{Content, ReadContent};
-use raft_core_ops::backup::moment::{MOMENT, MomentFlags};
+use raft_core_ops::backup::moment::{MOMENT, MomentFlags, PAST};
 use raft_core_ops::backup::rewind::Rewound;
 use raft_core_ops::backup::source::{IdentityFlag, PlainFile, room_for_copy};
 use raft_core_ops::cli::output::warning;
@@ -25,8 +25,10 @@ use crate::embedded::inspection::{Lines, Subject};
 
 #[derive(Args)]
 #[command(mut_group(MOMENT, |it| it.requires("backup")))]
+#[command(mut_arg(PAST, |it| it.requires("backup")))]
 pub(crate) struct BackupFlags {
-    /// Read this backup file or s3:// URL instead of the running node. That needs room in TMPDIR.
+    /// Read this backup, directory or s3:// URL instead of the running node. That needs room in
+    /// TMPDIR.
     #[arg(long, value_name = "BACKUP_FILE")]
     backup: Option<PathBuf>,
     #[command(flatten)]
@@ -41,11 +43,11 @@ impl BackupFlags {
         room_for_copy(&self.backup.clone().unwrap_or_default())
     }
 
-    /// Returns what `restore` would restore with these flags, if they name a backup.
+    /// Returns the state that these flags choose, if they name a backup.
     pub(crate) async fn open(&self, content: ReadContent) -> anyhow::Result<Option<PlainFile>> {
         let Some(source) = &self.backup else { return Ok(None) };
         let identity = self.identity.read(source)?;
-        let rewound = Rewound::of(source, self.moment.get(), identity, &self.room()).await?;
+        let rewound = Rewound::of(source, self.moment, identity, &self.room()).await?;
         if let Content::Foreign(why) = content(BackupContents::open(&rewound.plain.path)?)? {
             bail!("cannot read {}: {why}", source.display());
         }

@@ -12,7 +12,7 @@ use raft_core_ops::commands::particulars::{Destination, NewNode, Particulars, Ta
 use raft_core_ops::program::Program;
 
 use crate::embedded::flags::{DataDir, ServeFlags};
-use crate::embedded::switches;
+use crate::embedded::switches::{self, BACKUP_LOG_EVERY, BACKUP_URL};
 
 /// Files that a state machine keeps in the data directory.
 pub(crate) const MACHINE_FILES: [&str; 2] = ["tables.redb", "tables.damaged"];
@@ -87,7 +87,13 @@ impl<F: ServeFlags> Destination for NodeArgs<F> {
         // The certificates are needed only if something answers.
         let tls = cluster.tls(program, &self.switches).unwrap_or_default();
         let config = Config { tls, ..cluster.config_without_tls(self.flags.http_address()?)? };
-        Ok(NewNode { config, attempt: 0, backup_dir: cluster.backup_dir.clone() })
+        Ok(NewNode {
+            config,
+            attempt: 0,
+            backup_dir: cluster.backup_dir.clone(),
+            backup_url: BACKUP_URL.text(&self.switches).map(PathBuf::from),
+            archives_log: BACKUP_LOG_EVERY.time(&self.switches).is_some(),
+        })
     }
 }
 

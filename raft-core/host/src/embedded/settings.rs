@@ -24,8 +24,7 @@ const GROUP: &str = "raft-core";
 ///     .set("data-dir", "/var/lib/ledger/raft")
 ///     .set("bootstrap-expect", "3")
 ///     .set("discovery-host", "node-1,node-2,node-3")
-///     .set("backup-dir", "/backups")
-///     .set("wait-for-restore", "true");
+///     .set("backup-dir", "/backups");
 /// ```
 ///
 /// Flatten them after your own flags. A later release then adds a flag only if its name is free.

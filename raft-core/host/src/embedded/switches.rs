@@ -30,7 +30,7 @@ pub(crate) const WAIT_FOR_RESTORE: Switch = Switch {
     long: "wait-for-restore",
     heading: "Backups",
     help: "Form no new cluster while --backup-dir or --backup-url holds backups. A node without \
-           data then waits for a running or restored cluster",
+           data then waits for a running or restored cluster [default: true]",
 };
 
 pub(crate) const BACKUP_URL: Switch = Switch {
@@ -109,6 +109,10 @@ impl Switch {
 
     pub(crate) fn is_on(&self, flags: &ArgMatches) -> bool {
         matches!(flags.try_get_one::<bool>(&self.id()), Ok(Some(true)))
+    }
+
+    pub(crate) fn is_off(&self, flags: &ArgMatches) -> bool {
+        matches!(flags.try_get_one::<bool>(&self.id()), Ok(Some(false)))
     }
 
     /// No field of an application's flags has such a name.

@@ -14,6 +14,7 @@ use tokio::task::spawn_blocking;
 
 use crate::backup::encryption::Identity;
 use crate::backup::inventory::BackupName;
+use crate::backup::moment::MomentFlags;
 use crate::backup::piece::PieceName;
 use crate::backup::refusal::Refusal;
 use crate::backup::rewind::{Rewound, check_no_gap};
@@ -62,8 +63,8 @@ async fn pack_route(mut route: Route, moment: Moment, file: &Path) -> Result<()>
         check_no_gap(last, history.end())?;
     }
 
-    // Pieces that overlap come along, since one may have to stand in for another.
-    let pieces = history.pieces.iter().filter(|it| it.last > base.last && it.after < last);
+    // Pieces that overlap come along, since one may stand in for another, or contradict it.
+    let pieces = history.pieces.iter().filter(|it| it.last >= base.last && it.after < last);
     let size = shelf.inventory.0.get(&history.name_of(&base)).copied().unwrap_or_default();
     let mut files = vec![(base.to_string(), size)];
     files.extend(pieces.map(|it| (it.to_string(), it.bytes)));
@@ -83,13 +84,18 @@ async fn pack_route(mut route: Route, moment: Moment, file: &Path) -> Result<()>
     Ok(())
 }
 
-/// Saves a moment as a plain backup, and prints where it ends. `source` may be a bundle.
+/// Saves a moment as a plain backup, and prints where it ends. `source` may be a bundle. A file
+/// without a moment is only copied.
 pub async fn save(
     source: &Path,
-    moment: Moment,
+    moment: MomentFlags,
     identity: Option<Identity>,
     file: PathBuf,
 ) -> Result<()> {
+    if moment.get().is_none() && !is_location(source) {
+        return Input::open(source).await?.save(identity, file).await;
+    }
+
     let scratch = tempfile::tempdir_in(file.with_file_name("."))?;
     let mut from = source;
     if !is_location(source) {
@@ -101,10 +107,10 @@ pub async fn save(
         }
     }
 
-    let rewound = Rewound::of(from, Some(moment), identity, scratch.path()).await;
+    let rewound = Rewound::of(from, moment, identity, scratch.path()).await;
     let rewound = rewound.map_err(Refusal::without_commands)?;
     Input::open(&rewound.plain.path).await?.save(None, file).await?;
-    line(&rewound.ending().unwrap_or_default());
+    rewound.ending().iter().for_each(|it| line(it));
     Ok(())
 }
 

@@ -29,7 +29,7 @@ pub(crate) struct Backup {
     pub(crate) file: PathBuf,
     pub(crate) summary: BackupSummary,
     pub(crate) content: Content,
-    origin: BackupOrigin,
+    pub(crate) origin: BackupOrigin,
 }
 
 impl Content {

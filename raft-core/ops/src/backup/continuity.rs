@@ -30,9 +30,9 @@ pub(super) fn advice(folder: &Path) -> String {
         "{folder} has writes that this cluster lacks, because its data was set back, as to a copy \
          of a disk, or because a clone of this server uses the same location. Stop such a clone \
          first: each of the two closes the other's histories. Backups now go to a new history, \
-         and `--latest` chooses neither. To keep the present state, create the empty file \
+         and a restore chooses neither. To keep the present state, create the empty file \
          {folder}/{ABANDONED} and run `backup --scheduled`. To get the other writes back, restore \
-         {folder} with --latest"
+         {folder}"
     )
 }
 

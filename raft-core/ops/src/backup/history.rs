@@ -1,7 +1,8 @@
 //! The backups and pieces of one history, and how far they reach, by their names alone.
 //!
 //! Pieces may overlap, because several nodes store one around a change of leader. They hold only
-//! committed entries, so they agree where they do.
+//! committed entries, so they agree where they do, unless the folder has several pasts
+//! (`pasts.rs`).
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -104,6 +105,13 @@ impl History {
             (it.after.index, Reverse(it.last.index), it.time_unix_ms, it.is_encrypted)
         });
         self.pieces.dedup();
+    }
+
+    /// Forgets all but one way from a backup.
+    pub(super) fn keep_only(&mut self, base: &BackupName, pieces: Vec<PieceName>) {
+        self.backups = vec![base.clone()];
+        self.pieces.clear();
+        self.add_pieces(pieces);
     }
 
     /// Returns the name that a backup or a piece has in the store.

@@ -58,15 +58,15 @@ pub(super) fn veto(
     match has_backups {
         Ok(false) => None,
         Ok(true) => Some(format!(
-            "{shown} holds backups, so no new, empty cluster is formed (--wait-for-restore). If \
-             the data still exists, mount it or start the {noun}s that have it; if they run, \
-             correct this {noun}'s --discovery-host. If the data is lost, choose a backup with \
-             `{command} backups {shown}`, stop one waiting {noun}, empty its data directory, and \
-             run `{command} restore FILE` there. To begin without the old data, move the backups \
-             away"
+            "{shown} holds backups, so no new, empty cluster is formed. If the data still exists, \
+             mount it or start the {noun}s that have it; if they run, correct this {noun}'s \
+             --discovery-host. If the data is lost, stop one waiting {noun}, move its data \
+             directory aside, and run `{command} restore {shown}` there. To begin without the old \
+             data, move the backups away, or set --wait-for-restore false"
         )),
         Err(error) => Some(format!(
-            "no new cluster is formed until {kind} can be read (--wait-for-restore): {error}"
+            "no new cluster is formed until {kind} can be read ({error}), because it may hold \
+             backups. To begin without that check, set --wait-for-restore false"
         )),
     }
 }

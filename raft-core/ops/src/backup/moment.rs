@@ -1,5 +1,7 @@
 //! The flags that choose a moment of the archived log.
 
+use std::num::NonZeroUsize;
+
 use chrono::DateTime;
 use clap::Args;
 use raft_core::offline::join::{Moment, Point};
@@ -9,27 +11,39 @@ use crate::clock::stamp;
 /// Id of the group of these flags, and the beginning of their own ids.
 pub const MOMENT: &str = "moment:";
 
+/// Id of the flag that can be given beside one of that group.
+pub const PAST: &str = "moment:past";
+
+#[derive(Clone, Copy, Debug, Args)]
+#[group(skip)]
+pub struct MomentFlags {
+    #[command(flatten)]
+    end: EndFlags,
+    /// Take this past of a folder that has several. The refusal to choose lists their numbers.
+    #[arg(id = PAST, long = "past", value_name = "NUMBER")]
+    pub(crate) past: Option<NonZeroUsize>,
+}
+
 #[derive(Clone, Copy, Debug, Args)]
 #[group(id = MOMENT, multiple = false)]
-pub struct MomentFlags {
+struct EndFlags {
     /// Go on through the archived log, and stop before this position or time, such as T2-I434 or
-    /// 2027-01-02T14:05:00+01:00. A directory or s3:// prefix can then stand for the backup.
+    /// 2027-01-02T14:05:00+01:00.
     #[arg(id = "moment:before", long = "before", value_name = "MOMENT", value_parser = point)]
     before: Option<Point>,
     /// Like --before, but include this position or time.
     #[arg(id = "moment:until", long = "until", value_name = "MOMENT", value_parser = point)]
     until: Option<Point>,
-    /// Like --before, but go on to the end of the archived log.
+    /// Go on to the end of the archived log. This is the default for a directory or s3:// prefix.
     #[arg(id = "moment:latest", long = "latest")]
     latest: bool,
 }
 
 impl MomentFlags {
     pub fn get(self) -> Option<Moment> {
-        if self.latest {
-            return Some(Moment::Latest);
-        }
-        self.before.map(Moment::Before).or(self.until.map(Moment::Until))
+        let EndFlags { before, until, latest } = self.end;
+        let whole = (latest || self.past.is_some()).then_some(Moment::Latest);
+        before.map(Moment::Before).or(until.map(Moment::Until)).or(whole)
     }
 }
 

@@ -117,6 +117,9 @@ impl BackupPlan {
     /// Implements `--wait-for-restore`: the node forms no cluster while a location holds backups.
     /// Damaged ones count too, because they also show that the service has existed.
     pub fn wait_for_restore(&self, node: NodeBuilder, program: Program) -> NodeBuilder {
+        if self.is_empty() {
+            return node;
+        }
         let plan = self.clone();
         node.veto_formation(move || plan.local_veto(program).or_else(|| plan.bucket_veto(program)))
     }

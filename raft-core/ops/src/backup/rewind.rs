@@ -3,6 +3,7 @@
 //! It never settles for less than was asked for. If the moment cannot be reached, the error names
 //! the last position that can.
 
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -14,8 +15,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::backup::encryption::Identity;
 use crate::backup::inventory::{BackupName, NO_ID};
-use crate::backup::moment::flag;
-use crate::backup::shelf::{Route, doubt};
+use crate::backup::moment::{MomentFlags, flag};
+use crate::backup::pasts::{Joinable, joinable};
+use crate::backup::shelf::{Route, doubt, or_newest};
 use crate::backup::source::{Input, PlainFile, is_damage};
 use crate::cli::output::warning;
 use crate::clock::stamp;
@@ -36,27 +38,23 @@ pub struct Rewound {
 }
 
 impl Rewound {
-    /// Without a moment, this is only the named file. Copies lie on the file system of `near`.
-    /// It warns if the operator has named a history, and may have meant another.
+    /// Without a moment, a location stands for its newest state, and a file only for itself. Copies
+    /// lie on the file system of `near`. It warns if the operator may have meant another history.
     pub async fn of(
         source: &Path,
-        moment: Option<Moment>,
+        flags: MomentFlags,
         identity: Option<Identity>,
         near: &Path,
     ) -> Result<Rewound> {
-        Box::pin(doubt(source, identity.clone())).await.iter().for_each(|it| warning(it));
+        let (source, moment) = Box::pin(or_newest(source, flags.get(), identity.clone())).await?;
+        Box::pin(doubt(&source, identity.clone())).await.iter().for_each(|it| warning(it));
         if let Some(moment) = moment {
-            return Box::pin(Rewind { moment, identity, near }.run(source)).await;
+            let rewind = Rewind { moment, past: flags.past, identity, near };
+            return Box::pin(rewind.run(&source)).await;
         }
 
-        let shown = source.display();
-        ensure!(
-            !source.is_dir(),
-            "{shown} is a directory: `backups {shown}` lists its files; name one of them, or add \
-             --latest, --before or --until"
-        );
-        let plain = PlainFile::of(source, identity, near).await?;
-        Ok(Rewound { plain, base: source.into(), reached: None, archived_unix_ms: None })
+        let plain = PlainFile::of(&source, identity, near).await?;
+        Ok(Rewound { plain, base: source, reached: None, archived_unix_ms: None })
     }
 
     /// Returns the time in the name of the base, if a schedule has made it.
@@ -85,6 +83,7 @@ impl Rewound {
 
 struct Rewind<'a> {
     moment: Moment,
+    past: Option<NonZeroUsize>,
     identity: Option<Identity>,
     near: &'a Path,
 }
@@ -100,26 +99,41 @@ impl Rewind<'_> {
             ensure!(
                 self.moment != Moment::Latest,
                 "{shown} is not in the folder of its history, so it has no archived log. Name the \
-                 original, or leave out --latest"
+                 original, or leave out --latest and --past"
             );
             let join = self.begin(input).await?.with_context(too_late)?;
             return self.finish(join, source.into(), Position::default()).await;
         };
 
+        let mut refusal = too_late();
         for base in route.bases.clone() {
+            route.list_from(&base, self.moment).await?;
+            let identity = self.identity.as_ref();
+            let one_past =
+                match joinable(&mut route, &base, self.moment, self.past, identity).await? {
+                    Joinable::All => None,
+                    Joinable::Only(pieces) => Some(pieces),
+                    Joinable::None(why) => {
+                        refusal = why;
+                        continue;
+                    }
+                };
+
             let name = route.history.name_of(&base);
             let Some(join) = self.begin(route.shelf.open(name.clone()).await?).await? else {
                 continue;
             };
 
-            route.list_from(&base, self.moment).await?;
+            if let Some(pieces) = one_past {
+                route.history.keep_only(&base, pieces);
+            }
             let end = route.history.end();
             let join = self.add_pieces(join, &mut route).await?;
             let file = route.shelf.path(&name);
             let rewound = self.finish(join, file.canonicalize().unwrap_or(file), end).await?;
             return Ok(Rewound { archived_unix_ms: route.history.archived_unix_ms(), ..rewound });
         }
-        bail!(too_late())
+        bail!(refusal)
     }
 
     async fn begin(&self, input: Input) -> Result<Option<Join>> {

@@ -45,7 +45,7 @@ pub(crate) fn is_location(source: &Path) -> bool {
 
 /// Returns the source and moment to restore. A location without a moment stands for its newest
 /// state, whether or not that has an archived log.
-pub(crate) async fn or_newest(
+pub(super) async fn or_newest(
     source: &Path,
     moment: Option<Moment>,
     identity: Option<Identity>,
@@ -354,6 +354,15 @@ impl Route {
     /// Lists the pieces that lead from a backup to a moment.
     pub(super) async fn list_from(&mut self, base: &BackupName, moment: Moment) -> Result<()> {
         list_pieces(&self.shelf.store, &mut self.history, Some(base), moment).await
+    }
+
+    pub(super) async fn list_all(&mut self) -> Result<()> {
+        list_pieces(&self.shelf.store, &mut self.history, None, Moment::Latest).await
+    }
+
+    /// Returns the path or URL of the history.
+    pub(super) fn folder(&self) -> PathBuf {
+        self.history.path(&self.shelf.location)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use clap::Args;
 use raft_core::offline::identity::identity;
 use raft_core::offline::log::verify_log;
@@ -13,19 +13,22 @@ use raft_core::offline::restore::{Restore, Restored, restore};
 use crate::admin::socket::{REMOVED, SOCKET};
 use crate::backup::catalogue::Backup;
 use crate::backup::moment::MomentFlags;
+use crate::backup::reach::{Holding, Reach, log_after};
 use crate::backup::request::BACKED_UP;
 use crate::backup::restore::{HoldGuard, RivalGuard, give_to_owner, running_others, wanted};
 use crate::backup::rewind::Rewound;
-use crate::backup::shelf::doubt;
+use crate::backup::shelf::{doubt, is_location};
 use crate::backup::source::IdentityFlag;
+use crate::cli::command_line::{CommandLine, quoted};
 use crate::cli::confirmation::Confirmation;
 use crate::cli::output::{line, warning};
 use crate::commands::particulars::{Destination, NewNode, Particulars};
+use crate::program::Program;
 
 #[derive(Debug, Args)]
 pub struct RestoreArgs<D: Destination> {
-    /// File from `backup`, s3:// URL from `backups`, or - for standard input. If it is empty or
-    /// foreign, a warning says so.
+    /// A directory or s3:// prefix, which stands for its newest state; or one backup, which may be
+    /// an s3:// URL, or - for standard input. If it is empty or foreign, a warning says so.
     file: PathBuf,
     #[command(flatten)]
     identity: IdentityFlag,
@@ -48,6 +51,9 @@ pub struct RecoverArgs<D: Destination> {
     /// Recover although this member is fenced. The new cluster may then have wrong data.
     #[arg(long)]
     accept_fenced: bool,
+    /// Recover although --backup-dir or --backup-url has later writes, or cannot be read.
+    #[arg(long)]
+    ignore_backups: bool,
     #[command(flatten)]
     hold: HoldGuard,
     #[command(flatten)]
@@ -77,16 +83,20 @@ impl CompareArgs {
             warning(&doubts.join(" "));
             self.confirmation.ask("The service will have only what this backup holds.")?;
         }
+        if let Some((last, _)) = Box::pin(log_after(&self.file)).await? {
+            line(&last.to_string());
+        }
         Ok(())
     }
 }
 
 impl<D: Destination> RestoreArgs<D> {
     pub(super) async fn run(&self, of: &Particulars) -> anyhow::Result<ExitCode> {
-        let NewNode { config, attempt, backup_dir } = self.destination.read(of.program)?;
+        let node = self.destination.read(of.program)?;
+        let NewNode { config, attempt, backup_dir, .. } = &node;
         let identity = self.identity.read(&self.file)?;
-        let rewound =
-            Rewound::of(&self.file, self.moment.get(), identity, &config.data_dir).await?;
+        let has_key = identity.is_some();
+        let rewound = Rewound::of(&self.file, self.moment, identity, &config.data_dir).await?;
         let Rewound { plain, base, reached, .. } = &rewound;
         let backup = Backup::read(&plain.path, of.content)?.named(base);
         backup.doubt(backup_dir.as_deref(), of.content).iter().for_each(|it| warning(it));
@@ -94,25 +104,80 @@ impl<D: Destination> RestoreArgs<D> {
         // These words give the same state again, also after the archived log has grown.
         let mut shown = base.display().to_string();
         shown.extend(reached.map(|it| format!(" --until {}", it.last)));
+        shown.extend(self.moment.past.map(|it| format!(" --past {it}")));
 
-        let wanted = wanted(config.clone(), attempt);
-        Box::pin(self.rivals.check(of.program, &config, &plain.path, &wanted)).await?;
+        let wanted = wanted(config.clone(), *attempt);
+        Box::pin(self.rivals.check(of.program, config, &plain.path, &wanted)).await?;
+        if self.moment.get().is_none() {
+            let beyond = Box::pin(self.archive_beyond(&node, &rewound, &backup)).await;
+            self.refuse_loss(&backup, beyond, has_key)?;
+        }
+
         let restored = restore(&plain.path, &wanted)?;
         record(of, &wanted.data_dir, "restore", shown.clone());
         give_to_owner(&wanted.data_dir, &[])?;
-        let hold = self.hold.settle(of.program, &config)?;
+        let hold = self.hold.settle(of.program, config)?;
         line(&format!("Restored {backup}."));
         rewound.ending().iter().for_each(|it| line(it));
         explain(of, &restored, &wanted, &shown, hold.as_deref());
         Ok(ExitCode::SUCCESS)
     }
+
+    /// Returns where the archived log has writes that the chosen state lacks.
+    async fn archive_beyond(
+        &self,
+        node: &NewNode,
+        rewound: &Rewound,
+        backup: &Backup,
+    ) -> anyhow::Result<Option<Reach>> {
+        if let Some((_, reach)) = log_after(&self.file).await? {
+            return Ok(Some(reach));
+        }
+
+        // A copy has lost its folder, and a file that was made by hand never had one.
+        let mut locations = if node.archives_log { node.locations() } else { Vec::new() };
+        if rewound.reached.is_none() && is_location(&self.file) {
+            locations.push(&self.file);
+        }
+        Holding::of_backup(&backup.origin).exceeded_in(&locations).await
+    }
+
+    /// Fails unless nothing was found `beyond` a backup.
+    fn refuse_loss(
+        &self,
+        backup: &Backup,
+        beyond: anyhow::Result<Option<Reach>>,
+        has_key: bool,
+    ) -> anyhow::Result<()> {
+        let file = backup.file.display().to_string();
+        let last = backup.summary.last;
+        let typed = CommandLine::typed();
+        let step_back = [file.clone(), "--until".into(), last.to_string()];
+        let step_back = typed.replacing(&self.file, &step_back);
+
+        match beyond {
+            Ok(None) => Ok(()),
+            Ok(Some(reach)) => bail!(
+                "nothing was restored, because {file} ends at {last}, and the archived log goes on. \
+                 Run one of these:\n  to keep the writes up to {}\n    {}\n  to go back to this \
+                 backup, without them\n    {step_back}",
+                reach.last,
+                typed.replacing(&self.file, &reach.arguments(has_key))
+            ),
+            Err(error) => bail!(
+                "nothing was restored, because the archived log may go beyond {file} ({error:#}). \
+                 Correct that, or restore this backup alone:\n    {step_back}"
+            ),
+        }
+    }
 }
 
 impl<D: Destination> RecoverArgs<D> {
     pub(super) async fn run(&self, of: &Particulars) -> anyhow::Result<ExitCode> {
-        let NewNode { config, attempt, .. } = self.destination.read(of.program)?;
+        let node = self.destination.read(of.program)?;
+        let NewNode { config, attempt, .. } = &node;
         let noun = of.program.noun;
-        let running = running_others(&config).await.join(", ");
+        let running = running_others(config).await.join(", ");
         ensure!(
             running.is_empty(),
             "{noun}s are running at {running}. If `status` shows a leader there, nothing needs to \
@@ -123,6 +188,7 @@ impl<D: Destination> RecoverArgs<D> {
             "nothing was changed, because this {noun} is fenced: its data has differed from a \
              majority's. Recover another one, restore a backup, or add --accept-fenced"
         );
+
         if !self.accept_loss {
             let last = verify_log(&config.data_dir)?.last.unwrap_or_default();
             line(&format!(
@@ -131,15 +197,21 @@ impl<D: Destination> RecoverArgs<D> {
                  Nothing was changed. If a majority is lost for good, choose the {noun} whose log \
                  is newest, and add --accept-loss."
             ));
+        }
+        if !self.ignore_backups {
+            Box::pin(check_backups(of, &node)).await?;
+        }
+        if !self.accept_loss {
             return Ok(ExitCode::FAILURE);
         }
-        let wanted = wanted(config.clone(), attempt);
+
+        let wanted = wanted(config.clone(), *attempt);
         let own_files = [of.machine_files, &[SOCKET, REMOVED, BACKED_UP]].concat();
         let mut recovered = recover_only(&wanted, &own_files)?;
         recovered.left.retain(|path| !of.audit_log.iter().any(|log| path.ends_with(log.file)));
         record(of, &wanted.data_dir, "recover", String::new());
         give_to_owner(&wanted.data_dir, &recovered.left)?;
-        let hold = self.hold.settle(of.program, &config)?;
+        let hold = self.hold.settle(of.program, config)?;
         let kept = &recovered.kept;
         let file = kept.join("recovery.backup");
         explain(of, &recovered.restored, &wanted, &file.to_string_lossy(), hold.as_deref());
@@ -156,6 +228,31 @@ impl<D: Destination> RecoverArgs<D> {
             }
         }
         Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// Fails if the backups of a survivor's cluster have writes that it lacks, or may have them.
+async fn check_backups(of: &Particulars, node: &NewNode) -> anyhow::Result<()> {
+    // An interrupted recovery has passed this, and has moved the log. It reports any other fault.
+    let data_dir = &node.config.data_dir;
+    let (Ok(survivor), Ok(log)) = (identity(data_dir), verify_log(data_dir)) else { return Ok(()) };
+    let last = log.last.unwrap_or_default();
+
+    let Program { command, noun, .. } = of.program;
+    match Holding::of_node(&survivor, last).exceeded_in(&node.locations()).await {
+        Ok(None) => Ok(()),
+        Ok(Some(reach)) => bail!(
+            "nothing was recovered, because the log of this {noun} ends at {last}, and the backups \
+             go on to {}. To keep those writes, move the data directory aside, and run this with \
+             the same settings:\n    {command} restore {}\nTo recover without them, add \
+             --ignore-backups",
+            reach.last,
+            quoted(&reach.arguments(false))
+        ),
+        Err(error) => bail!(
+            "nothing was recovered, because the backups may have later writes than this {noun} \
+             ({error:#}). Correct that, or add --ignore-backups"
+        ),
     }
 }
 

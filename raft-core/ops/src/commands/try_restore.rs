@@ -9,9 +9,8 @@ use clap::Args;
 
 use crate::backup::catalogue::{Backup, Content};
 use crate::backup::encryption::Identity;
-use crate::backup::moment::{MOMENT, MomentFlags};
+use crate::backup::moment::{MOMENT, MomentFlags, PAST};
 use crate::backup::rewind::Rewound;
-use crate::backup::shelf::or_newest;
 use crate::backup::source::room_for_copy;
 use crate::backup::trial::{self, Load};
 use crate::cli::duration;
@@ -24,6 +23,7 @@ const TRY_RESTORE: &str = "action:try-restore";
 
 #[derive(Debug, Args)]
 #[command(mut_group(MOMENT, |it| it.requires(TRY_RESTORE)))]
+#[command(mut_arg(PAST, |it| it.requires(TRY_RESTORE)))]
 pub struct TrialFlags {
     /// Instead of listing, restore the newest backup and its archived log in TMPDIR, and load the
     /// result. Exits with 0 only if that works and gives data of this service.
@@ -48,10 +48,8 @@ impl TrialFlags {
         identity: Option<Identity>,
         as_json: bool,
     ) -> Result<ExitCode> {
-        let (source, moment) =
-            Box::pin(or_newest(path, self.moment.get(), identity.clone())).await?;
-        let room = room_for_copy(&source);
-        let rewound = Rewound::of(&source, moment, identity, &room).await?;
+        let room = room_for_copy(path);
+        let rewound = Rewound::of(path, self.moment, identity, &room).await?;
 
         let file = &rewound.plain.path;
         let mut backup = Backup::read(file, of.content)?.named(&rewound.base);

@@ -135,7 +135,7 @@ impl Site {
         let flags = format!(
             "name n{node}\ndata-dir disk{node}/raft\nadvertise 127.0.0.1\nraft-listen {}\n\
              bootstrap-expect 3\ndiscovery-host {hosts}\nmax-round-trip {BUSY_ROUND_TRIP}\n\
-             backup-dir backups/n{node}\nbackup-log-every 1s\nwait-for-restore true",
+             backup-dir backups/n{node}\nbackup-log-every 1s",
             self.addresses[node]
         );
         let mut program = clean_command(self.path(&format!("shop{release}")));

@@ -146,6 +146,13 @@ impl BackupOrigin {
         summary_of(&self.head)
     }
 
+    /// Returns the random ids of the data directories that the backup knows in its cluster.
+    #[doc(hidden)]
+    pub fn incarnations(&self) -> impl Iterator<Item = [u8; 16]> {
+        let known = self.head.members.iter().map(|it| &it.incarnation);
+        known.chain(self.incarnations.values()).filter_map(|it| it[..].try_into().ok())
+    }
+
     fn read(mut reader: BackupReader<impl Read>) -> Result<BackupOrigin, OfflineError> {
         let mut first = reader.head.snapshot.clone().and_then(|it| it.membership?.membership);
         while first.is_none()

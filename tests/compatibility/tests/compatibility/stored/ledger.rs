@@ -59,7 +59,7 @@ fn check_restores(original: &Path, program: &str) {
         restore(root.path(), New, program, source);
         root
     };
-    check_postings(restored("~/backups --latest").path(), program);
+    check_postings(restored("~/backups").path(), program);
 
     let root = restored("~/import.backup");
     let mut ledger = Ledger::start(root.path(), New, program, "");

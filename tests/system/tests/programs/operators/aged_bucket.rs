@@ -22,13 +22,13 @@ struct Content {
 }
 
 #[derive(Default)]
-struct Bucket {
+pub(super) struct Bucket {
     content: Mutex<Content>,
     resumed: Condvar,
 }
 
 impl Bucket {
-    fn at(site: &mut Site) -> Arc<Bucket> {
+    pub(super) fn at(site: &mut Site) -> Arc<Bucket> {
         let bucket = Arc::new(Bucket::default());
         let served = Arc::clone(&bucket);
         site.store = Some(start_store(move |head, body| served.answer(head, body)));
@@ -49,7 +49,7 @@ impl Bucket {
     }
 
     /// Waits for a piece that holds a word.
-    fn await_piece(&self, word: &str) {
+    pub(super) fn await_piece(&self, word: &str) {
         let has_word = |bytes: &[u8]| bytes.windows(word.len()).any(|it| it == word.as_bytes());
         eventually(&format!("a piece with {word}"), || {
             let content = self.lock();

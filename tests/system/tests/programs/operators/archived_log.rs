@@ -77,7 +77,7 @@ fn a_restore_reaches_its_moment_or_names_the_last_one_that_it_can() {
         let restore =
             |nth, what: &str| format!("restore {what} --identity key {}", site.alone(nth, 1));
         let (backup, pieces) = files(site, alice);
-        site.ends(&restore(1, &backup), 0, "EMPTY");
+        site.ends(&restore(1, &backup), 1, "EMPTY");
         let advice = format!("--until {alice}");
         for piece in &pieces {
             let whole = fs::read(piece).unwrap();

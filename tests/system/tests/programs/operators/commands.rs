@@ -42,7 +42,7 @@ fn the_common_commands_answer_alike() {
             ("backup a.copy", 0, "finds only names"),
             ("backups a.backup", 0, "intact"),
             ("backups certs/ca.pem", 1, "UNUSABLE"),
-            (&format!("restore certs {flags}"), 1, "is a directory"),
+            (&format!("restore certs {flags}"), 1, "no backup of a history was found"),
             (&format!("restore a.backup {}", site.flags(2, 1)), 1, "nothing was restored"),
             (&format!("recover {flags} --accept-loss"), 1, "are running at"),
             (&format!("serve {flags} --wait-for-restore"), 2, "needs --backup-dir"),

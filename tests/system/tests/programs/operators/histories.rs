@@ -12,7 +12,7 @@ use crate::operators::site::{Kind, Site, with_both};
 const DOUBT: &str = "has several histories";
 
 /// The copies get new dates.
-fn copy(site: &Site, from: &str, to: &str) {
+pub(super) fn copy(site: &Site, from: &str, to: &str) {
     let copied = clean_command("cp").arg("-r").args([site.path(from), site.path(to)]).output();
     assert!(copied.as_ref().unwrap().status.success(), "{}", shown(&copied.unwrap()));
 }

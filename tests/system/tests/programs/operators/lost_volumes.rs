@@ -4,9 +4,9 @@ use std::fs;
 
 use telegraph_test_support::{Terminal, eventually, shown};
 
-use crate::operators::site::{Kind, Site, with_both};
+use crate::operators::site::{Kind, Site, with_all, with_both};
 
-const GUARD: &str = "--backup-dir backups --wait-for-restore true";
+const GUARD: &str = "--backup-dir backups";
 const REASON: &str = "backups holds backups";
 
 /// Returns the settings of a manager in a fixed list of `count`.
@@ -18,7 +18,6 @@ fn listed(site: &Site, nth: usize, count: usize) -> String {
 #[test]
 fn no_cluster_forms_beside_backups_and_the_waiting_nodes_join_the_restored_one() {
     with_both(|site| {
-        site.ends("serve --help", 0, "--wait-for-restore");
         let first = site.serve(0, &format!("{} {GUARD}", site.flags(0, 1)));
         site.comes_to("backups backups", 0, "intact");
         site.ends("backup saved", 0, "saved");
@@ -29,7 +28,7 @@ fn no_cluster_forms_beside_backups_and_the_waiting_nodes_join_the_restored_one()
         let guarded = site.serve(1, &format!("{} {GUARD}", site.flags(1, 2)));
         site.comes_to("status", 3, &format!("n1 reports: {REASON}"));
         site.comes_to("status --data-dir n1", 3, REASON);
-        site.ends("health --data-dir n1", 3, "restore FILE");
+        site.ends("health --data-dir n1", 3, "restore backups`");
         site.ends("health --live --data-dir n1", 0, "");
         eventually("the reason in the log", || guarded.log().find(REASON));
 
@@ -38,6 +37,23 @@ fn no_cluster_forms_beside_backups_and_the_waiting_nodes_join_the_restored_one()
         for node in ["n0", "n1"] {
             site.comes_to(&format!("status --data-dir {node}"), 0, "n2");
         }
+    });
+}
+
+#[test]
+fn a_node_without_data_waits_beside_its_backups_unless_it_is_told_not_to() {
+    with_all(|site| {
+        let flags = format!("{} {GUARD}", site.alone(0, 1));
+        let first = site.serve(0, &flags);
+        site.comes_to("backups backups", 0, "intact");
+        site.lose(0, first);
+
+        for setting in ["", "--wait-for-restore true"] {
+            let _waiting = site.serve(0, &format!("{flags} {setting}"));
+            site.comes_to("health", 3, REASON);
+        }
+        let _empty = site.serve(0, &format!("{flags} --wait-for-restore false"));
+        site.comes_to("health", 0, "");
     });
 }
 
@@ -61,7 +77,6 @@ fn status_says_that_an_emptied_member_has_joined_no_cluster() {
 #[test]
 fn a_fixed_list_forms_its_cluster_only_once_the_backups_are_gone() {
     let site = Site::new(Kind::Manager);
-    site.ends("serve --help", 0, "--wait-for-restore");
     fs::write(site.path("backups"), "not a directory").unwrap();
     let _guarded = site.serve(1, &format!("{} {GUARD}", listed(&site, 1, 2)));
     site.comes_to("health --data-dir n1", 3, "until the backup directory can be read");
@@ -85,9 +100,9 @@ fn the_backups_of_a_reinstallation_stand_out_although_it_has_the_same_cluster_id
         site.ends("backup backups/good.backup", 0, "");
         site.lose(0, node);
 
-        // Without the guard, a node forms a cluster and backs it up, as it always did.
+        // Without the guard, a node forms a cluster and backs it up.
         let flags = flags.replace("--snapshot-after 2", "");
-        let node = site.serve(0, &format!("{flags} --backup-dir backups"));
+        let node = site.serve(0, &format!("{flags} {GUARD} --wait-for-restore false"));
         eventually("the scheduled backup", || site.objects("backups backups").get(1).cloned());
         let list =
             site.ends("backups backups", 0, "newest backup with data is backups/good.backup");

@@ -132,10 +132,10 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         site.ends("backups armored --identity key", 1, "age --decrypt");
         site.lose(0, node);
 
-        let waiting = site.serve(0, &format!("{flags} --wait-for-restore true"));
+        let waiting = site.serve(0, &flags);
         site.comes_to("health", 3, "backups holds backups");
         drop(waiting);
-        let _empty = site.serve(0, &flags);
+        let _empty = site.serve(0, &format!("{flags} --wait-for-restore false"));
         site.comes_to("backups backups", 0, "2 histories");
         let all = site.objects("backups backups");
         let empty = all.iter().filter_map(|it| it["file"].as_str()).find(|it| *it != good).unwrap();
@@ -189,7 +189,7 @@ fn an_empty_variable_does_not_turn_off_the_encryption_in_the_file_of_settings() 
 #[test]
 fn status_tells_of_failing_backups_and_of_the_end_of_their_encryption() {
     with_both(|site| {
-        let flags = format!("{} --backup-dir b", site.alone(0, 1));
+        let flags = format!("{} --backup-dir b --wait-for-restore false", site.alone(0, 1));
         fs::write(site.path("b"), "a file is in the way").unwrap();
         let node = site.serve(0, &flags);
         site.comes_to("status", 0, "backup: failed to make a backup in b");
@@ -233,13 +233,14 @@ fn uploading(site: &Site, port: u16, flags: &str) -> Command {
 }
 
 #[test]
-fn a_silent_or_absent_store_holds_up_no_write_but_keeps_a_guarded_cluster_from_forming() {
+fn a_silent_or_absent_store_holds_up_no_write_but_keeps_a_new_cluster_from_forming() {
     with_both(|site| {
-        let waiting = site.start(0, uploading(site, free_port(), "--wait-for-restore true"));
+        let waiting = site.start(0, uploading(site, free_port(), ""));
         site.comes_to("health", 3, "until the bucket can be read");
         drop(waiting);
         let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-        let _node = site.start(0, uploading(site, silent.local_addr().unwrap().port(), ""));
+        let port = silent.local_addr().unwrap().port();
+        let _node = site.start(0, uploading(site, port, "--wait-for-restore false"));
         site.write("https", "alice");
         drop(silent);
         site.comes_to("status", 0, "uploads fail");

@@ -1,7 +1,7 @@
 //! Restores from the archived log, and a rehearsal that archives to the location of production.
 //!
-//! `--latest` must give the state of production, or refuse and print the command that does. It may
-//! refuse only after a rehearsal or a wrong clock.
+//! A restore of the archive must give the state of production, or refuse and print the command that
+//! does. It may refuse only after a rehearsal or a wrong clock.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -51,8 +51,8 @@ pub(super) fn rehearse(service: &mut Service) {
     service.wipe(TRIAL);
     *service.supervisor.process(TRIAL) = service.program.server(TRIAL, Build::Present);
 
-    let candidates = doubted(service, &format!("restore {ARCHIVE} --latest"));
-    assert!(!candidates.is_empty(), "anomaly: --latest has chosen in spite of a rehearsal");
+    let candidates = doubted(service, &format!("restore {ARCHIVE}"));
+    assert!(!candidates.is_empty(), "anomaly: the restore has chosen in spite of a rehearsal");
     assert!(service.stored(TRIAL).is_none(), "the refused restore has had an effect");
     let production = candidates.iter().find(|it| it.is_production).expect("production is offered");
     let folder = production.folder.clone();
@@ -63,7 +63,7 @@ pub(super) fn rehearse(service: &mut Service) {
     if source == ARCHIVE {
         abandon_others(service, &candidates);
     }
-    restore(service, &format!("{source} --latest"), &list);
+    restore(service, &source, &list);
     service.wipe(TRIAL);
     abandon_others(service, &candidates);
 }
@@ -72,7 +72,7 @@ pub(super) fn rehearse(service: &mut Service) {
 pub(crate) fn check_archive(service: &mut Service) {
     let (_, list) = archived_write(service);
     settle_wrong_clocks(service);
-    restore(service, &format!("{ARCHIVE} --latest"), &list);
+    restore(service, ARCHIVE, &list);
     service.wipe(TRIAL);
 
     let files = files_below(&service.program.file(ARCHIVE));

@@ -1,0 +1,118 @@
+//! Neither a restore nor a recovery drops archived writes unasked.
+
+use std::fs;
+
+use telegraph_test_support::free_port;
+
+use crate::operators::aged_bucket::Bucket;
+use crate::operators::archived_log::{serve, write};
+use crate::operators::histories::copy;
+use crate::operators::site::{Kind, Site, with_both};
+
+const REFUSAL: &str = "the archived log goes on";
+
+/// Returns the commands that a refusal offers, without the name of the program.
+fn offers(refusal: &str) -> Vec<&str> {
+    let commands = refusal.lines().filter_map(|it| it.strip_prefix("    "));
+    commands.map(|it| it.split_once(' ').unwrap().1).collect()
+}
+
+/// Runs a restore into `n0`, checks the number of people there, and empties that directory again.
+#[track_caller]
+fn restores(site: &Site, command: &str, people: usize) {
+    site.ends(command, 0, "Created");
+    site.ends("backup restored.backup", 0, "");
+    let names = serde_json::to_string(&["alice", "bob"][..people]).unwrap();
+    site.ends(
+        site.either("backups restored.backup --try-restore", "dump --backup restored.backup"),
+        0,
+        &site.either(format!(" {people} account"), names),
+    );
+    fs::remove_file(site.path("restored.backup")).unwrap();
+    fs::remove_dir_all(site.path("n0")).unwrap();
+}
+
+/// Loses a node whose newest backup has alice, and whose archived log has bob. Returns that backup.
+fn lose_with_log(site: &Site) -> String {
+    let node = serve(site, "");
+    write(site, "alice");
+    site.ends("backup --scheduled", 0, "");
+    write(site, "bob");
+    site.lose(0, node);
+    site.objects("backups b").pop().unwrap()["file"].as_str().unwrap().into()
+}
+
+#[test]
+fn a_directory_means_its_newest_state_and_a_file_before_that_needs_a_choice() {
+    with_both(|site| {
+        let file = lose_with_log(site);
+        let flags = site.alone(0, 1);
+        restores(site, &format!("restore b {flags}"), 2);
+
+        let refusal = site.ends(&format!("restore {file} {flags}"), 1, REFUSAL);
+        assert!(!site.path("n0").exists());
+        let [keep, go_back] = offers(&refusal)[..] else { panic!("{refusal}") };
+        restores(site, keep, 2);
+        restores(site, go_back, 1);
+
+        if site.kind == Kind::Manager {
+            let position = site.ends(&format!("volume compare {file}"), 0, "");
+            assert!(go_back.contains(&format!("--until {} ", position.trim())), "{position}");
+            site.ends("volume fetch b newest.backup", 0, "The state ends at");
+            site.ends("backups newest.backup --try-restore", 0, "2 accounts");
+        }
+    });
+}
+
+#[test]
+fn a_copy_of_a_backup_is_compared_with_the_log_that_the_settings_name() {
+    with_both(|site| {
+        copy(site, &lose_with_log(site), "copy");
+        let flags = format!("{} --backup-dir b --backup-log-every 1s", site.alone(0, 1));
+        for file in ["copy", "alice.backup"] {
+            let refusal = site.ends(&format!("restore {file} {flags}"), 1, REFUSAL);
+            let [keep, go_back] = offers(&refusal)[..] else { panic!("{refusal}") };
+            restores(site, keep, 2);
+            restores(site, go_back, 1);
+        }
+        restores(site, &format!("restore bob.backup {flags}"), 2);
+
+        let unreadable = flags.replace("--backup-dir b", "--backup-dir key");
+        let refusal = site.ends(&format!("restore copy {unreadable}"), 1, "may go beyond");
+        restores(site, offers(&refusal)[0], 1);
+    });
+}
+
+#[test]
+fn a_recovery_is_refused_while_the_bucket_has_later_writes_or_cannot_be_read() {
+    for kind in [Kind::Manager, Kind::Host] {
+        let site = &mut Site::new(kind);
+        let bucket = Bucket::at(site);
+        let plan = "--backup-url s3://b/p --backup-every 360d --backup-log-every 1s";
+        let flags = format!("{} {plan}", site.alone(0, 1));
+        let recover = format!("recover {flags} --accept-loss");
+
+        // The first copy stands for a node that was cut off before the last write.
+        for name in ["alice", "bob"] {
+            let mut node = site.serve(0, &flags);
+            site.comes_to("status", 0, "the newest backup in s3://b/p");
+            site.write("https", name);
+            bucket.await_piece(name);
+            node.terminate();
+            copy(site, "n0", &format!("with-{name}"));
+        }
+        site.ends(&recover, 0, "Created");
+        fs::remove_dir_all(site.path("n0")).unwrap();
+
+        copy(site, "with-alice", "n0");
+        site.ends(&format!("recover {flags}"), 1, "the backups go on to");
+        let refusal = site.ends(&recover, 1, "the backups go on to");
+        fs::rename(site.path("n0"), site.path("aside")).unwrap();
+        restores(site, &format!("{} {flags}", offers(&refusal)[0]), 2);
+
+        fs::rename(site.path("aside"), site.path("n0")).unwrap();
+        site.store = Some(([127, 0, 0, 1], free_port()).into());
+        site.ends(&recover, 1, "may have later writes");
+        site.ends(&format!("{recover} --ignore-backups"), 0, "Created");
+    }
+}
