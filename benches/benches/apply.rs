@@ -13,7 +13,9 @@ use bytes::Bytes;
 use criterion::{Criterion, SamplingMode, Throughput};
 use identity_store::{IdentityStore, Reply};
 use raft_core::error::MachineError;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 use telegraph_benches::{
     Bound, Population, SAMPLES, Samples, Summary, Timings, entries, is_measured,
 };
@@ -180,6 +182,14 @@ impl OnDiskStateMachine for Map {
 
     fn restore(&mut self, _: &mut dyn Read, _: &Records) -> Result<(), MachineError> {
         Err(MachineError::new("none is taken here"))
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

@@ -14,7 +14,7 @@ use raft_core::error::MachineError;
 use raft_core::leader::WakeUp;
 use raft_core::membership::ClusterId;
 use raft_core::state_machine::{
-    Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader, SnapshotWriter,
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader, SnapshotWriter,
 };
 
 use crate::apply::account_writer::AccountWriter;
@@ -219,6 +219,15 @@ impl OnDiskStateMachine for IdentityStore {
             let replacement = load(&view, cluster_id, from)?;
             Ok(Box::new(move |records| replace(&view, replacement, records)))
         }))
+    }
+
+    /// Every account comes from a command, and is stored together with the records.
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

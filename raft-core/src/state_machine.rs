@@ -120,27 +120,13 @@ pub trait OnDiskStateMachine: Send + 'static {
 
     /// Returns whether the store has any of the application's data. It is asked at a first start,
     /// if no command has reached the store. The node then refuses to start, because other members
-    /// and backups would lack that data: [import](crate::import) it instead. The default is false,
-    /// which checks nothing.
-    fn holds_data(&self) -> Result<bool, MachineError> {
-        Ok(false)
-    }
+    /// and backups would lack that data: [import](crate::import) it instead.
+    fn holds_data(&self) -> Result<bool, MachineError>;
 
     /// Declares the protocol of a store that applies each entry with [`Entry::apply_typed`]. That
-    /// gives it the [guards](Declaration) of a typed service. By default, it has none of them.
-    fn declaration(&self) -> Option<Declaration> {
-        None
-    }
-
-    /// Declares the types of a machine that encodes with [`codec`](crate::command::codec). The node
-    /// then checks them against its data and the other members. Such a machine must read commands
-    /// with [`Entry::decode`], and typed callers expect each reply within a
-    /// [`TypedReply`](crate::command::TypedReply). [`Entry::apply_typed`] does both. Called once,
-    /// before the start. The default is the types of the
-    /// [`declaration`](OnDiskStateMachine::declaration), which also guards the replies.
-    fn types(&self) -> Option<Types> {
-        self.declaration().map(|declared| declared.types)
-    }
+    /// gives it the [guards](Declaration) of a typed service. A store of raw bytes returns `None`,
+    /// and then nothing notices a build that reads or applies its commands differently.
+    fn declaration(&self) -> Option<Declaration>;
 
     /// Returns the command that the leader is to propose next, and when; as
     /// [`StateMachine::next_wake_up`](crate::StateMachine::next_wake_up). It is asked after each
@@ -253,6 +239,19 @@ impl Declaration {
     #[must_use]
     pub fn accepting(self, digests: &'static [&'static str]) -> Declaration {
         Declaration { types: self.types.accepting(digests), ..self }
+    }
+
+    /// Replaces the types, including their accepted changes. A store can thus describe its state
+    /// too, with [`Types::with_state`].
+    #[must_use]
+    pub fn with_types(self, types: Types) -> Declaration {
+        Declaration { types, ..self }
+    }
+
+    /// Returns the types, for `testing::assert_types`.
+    #[must_use]
+    pub fn types(&self) -> &Types {
+        &self.types
     }
 }
 
@@ -386,3 +385,41 @@ impl From<std::io::Error> for MachineError {
         MachineError::new(source)
     }
 }
+
+/// Makes a test of the documentation from a store that has these further methods.
+#[cfg(doctest)]
+macro_rules! store_with {
+    ($expected:literal, $($method:literal),+) => {
+        concat!(
+            "```", $expected, "
+use raft_core::state_machine::*;
+struct Store;
+impl OnDiskStateMachine for Store {
+    fn records(&self) -> Result<Vec<(Vec<u8>, Vec<u8>)>, MachineError> { todo!() }
+    fn apply(&mut self, _: &[Entry], _: RecordChanges) -> Result<Vec<bytes::Bytes>, MachineError> {
+        todo!()
+    }
+    fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> { todo!() }
+    fn restore(&mut self, _: &mut dyn std::io::Read, _: &Records) -> Result<(), MachineError> {
+        todo!()
+    }
+    fn reset(&mut self) -> Result<(), MachineError> { todo!() }
+", $($method,)+ "
+}
+```"
+        )
+    };
+}
+
+#[cfg(doctest)]
+#[doc = store_with!(
+    "",
+    "fn holds_data(&self) -> Result<bool, MachineError> { todo!() }",
+    "fn declaration(&self) -> Option<Declaration> { None }"
+)]
+#[doc = store_with!(
+    "compile_fail",
+    "fn holds_data(&self) -> Result<bool, MachineError> { todo!() }"
+)]
+#[doc = store_with!("compile_fail", "fn declaration(&self) -> Option<Declaration> { None }")]
+mod a_store_must_say_whether_it_holds_data_and_what_it_declares {}

@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft_core::error::MachineError;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 use raft_core::testing::Cluster;
 
 /// Size of an image, in bytes.
@@ -73,6 +75,14 @@ impl OnDiskStateMachine for Large {
         self.records.clear();
         self.keep(records);
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

@@ -24,7 +24,7 @@ pub(crate) enum System {
     RaftCoreSqlite,
     /// raft-core with a hand-written store that has a declaration.
     OwnStore,
-    /// The same with only its types, so that no replies are stored.
+    /// The same without a declaration, so that no replies are stored.
     OwnStoreUnchecked,
     /// hiqlite with `LogSync::Immediate`, which syncs its log before it acknowledges.
     HiqliteImmediate,

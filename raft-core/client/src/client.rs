@@ -112,8 +112,8 @@ impl Client {
     /// [`Session`]). Any text or bytes can serve as a [`IdempotencyKey`] if they are used for
     /// nothing else.
     ///
-    /// Another command under the same key is not applied: it returns the first command's reply. To
-    /// distinguish commands, make them part of the key.
+    /// Another command under the same key fails with [`ProposeError::KeyReused`]. If a retry can
+    /// differ, as by a fresh id or the time, use [`Client::propose_request`].
     ///
     /// By default, a cluster sustains about 430 new keys a second, and refuses more with
     /// [`ProposeError::Overloaded`]. A member raises that with `Node::set_key_limits`.
@@ -123,12 +123,15 @@ impl Client {
         command: impl Into<Command>,
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
-        session::propose_once(self, key.into(), command.into(), timeout).await
+        let command = command.into();
+        let schema = self.caller.schema();
+        let request = KeyedRequest::of_command(key.into(), &command, schema.as_deref());
+        session::propose_once(self, request, command, timeout).await
     }
 
-    /// Works like [`propose_once`](Client::propose_once), but fails with
-    /// [`ProposeError::KeyReused`] if the key was used for another request. A cluster from before
-    /// 0.1.2 checks that only for keys that it has received since `Node::finish_upgrade`.
+    /// Works like [`propose_once`](Client::propose_once), but compares the requests instead of the
+    /// commands, so that a retry may have a fresh id or time. A cluster from before 0.1.2 compares
+    /// only under keys that it has received since `Node::finish_upgrade`.
     pub async fn propose_request(
         &self,
         request: KeyedRequest,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_rpc::packer::Packer;
+use raft_core_rpc::session::propose_once;
 use raft_core_types::answer::Answer;
 use raft_core_types::command::Command;
 use raft_core_types::error::CommandError;
@@ -80,7 +81,8 @@ impl<C: Serialize, R: DeserializeOwned> TypedClient<C, R> {
     }
 
     /// Proposes the only command of a session named `key`. Sent again under the same key, by any
-    /// client, it is applied once and returns its first reply. See [`Client::propose_once`].
+    /// client, it is applied once and returns its first reply. Another command under that key is
+    /// refused. See [`Client::propose_once`].
     pub async fn propose_once(
         &self,
         key: impl Into<IdempotencyKey>,
@@ -88,7 +90,9 @@ impl<C: Serialize, R: DeserializeOwned> TypedClient<C, R> {
         timeout: Duration,
     ) -> Result<Answer<R>, CommandError> {
         let (command, timeout) = self.form.write(command, timeout).await?;
-        self.form.read(self.client.propose_once(key, command, timeout).await)
+        let schema = self.client.caller.schema();
+        let request = KeyedRequest::of_typed_command(key.into(), &command, schema.as_deref());
+        self.form.read(propose_once(&self.client, request, command, timeout).await)
     }
 
     /// Proposes a command once for its key, and refuses another request under that key:

@@ -18,7 +18,7 @@ use raft_core::command::codec;
 use raft_core::error::MachineError;
 use raft_core::query::QueryTypes;
 use raft_core::state_machine::{
-    Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+    Declaration, Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
 use redb::{
     Database, DatabaseError, ReadTransaction, ReadableDatabase as _, ReadableTable as _,
@@ -301,6 +301,11 @@ impl OnDiskStateMachine for Store {
             }
             Ok(())
         })
+    }
+
+    /// The commands are raw bytes.
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

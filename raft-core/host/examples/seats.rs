@@ -56,5 +56,5 @@ impl Queries for Seats {
 }
 
 fn main() -> std::process::ExitCode {
-    raft_core_host::Host::memory::<Seats>("seats").schemas().deny_unknown_fields().run()
+    raft_core_host::Host::memory::<Seats>("seats").schemas().run()
 }

@@ -52,7 +52,7 @@ impl<S: Service> Parts<S> {
             add_flags: |serve| serve,
             payloads: Payloads::untyped(),
             operations: Vec::new(),
-            unknown_fields: UnknownFields::Ignored,
+            unknown_fields: UnknownFields::Denied,
             routes: Vec::new(),
             public_routes: Vec::new(),
             configure: Vec::new(),

@@ -21,7 +21,7 @@ use raft_core::error::MachineError;
 use raft_core::leader::WakeUp;
 use raft_core::query::QueryTypes;
 use raft_core::state_machine::{
-    Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+    Declaration, Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
 use raft_core_disk::{Disk, RealDisk, remove_unsynced};
 
@@ -317,8 +317,8 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
         self.checksums.clone().unwrap_or_else(|| Vec::from_iter(self.reader.with_file(present)))
     }
 
-    fn types(&self) -> Option<Types> {
-        Some(types_of::<M>())
+    fn declaration(&self) -> Option<Declaration> {
+        Some(Declaration::of::<Self>(M::VERSION).with_types(types_of::<M>()))
     }
 
     fn frees_space(&self) -> Option<FreesSpace> {

@@ -96,6 +96,6 @@ async fn wider_values_open_in_place_and_wider_keys_are_sorted_again() {
 fn a_recorded_description_catches_an_edit_in_a_test() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("schema.txt");
-    assert_types(&Store::<Book<u32, u32>>::new().types().unwrap(), &file);
-    assert_types(&Store::<Book<u32, u16>>::new().types().unwrap(), &file);
+    assert_types(Store::<Book<u32, u32>>::new().declaration().unwrap().types(), &file);
+    assert_types(Store::<Book<u32, u16>>::new().declaration().unwrap().types(), &file);
 }

@@ -80,57 +80,68 @@ struct Number<'a> {
     lowest: u64,
 }
 
-/// Proposes the only command of a session named `key`, and opens the session if necessary. Sent
-/// again under the same key, the command is applied once and returns its first reply.
-pub async fn propose_once<P: Propose>(
+/// Proposes the only command of the session that a key names, and opens the session if necessary.
+/// Sent again, the command is applied once and returns its first reply. Another request under a
+/// used key is refused.
+pub async fn propose_request<P: Propose>(
     proposer: &P,
-    key: IdempotencyKey,
+    request: KeyedRequest,
     command: Command,
     timeout: Duration,
 ) -> Outcome {
-    propose_keyed(proposer, key, None, command, timeout, Overload::Wait).await
+    unless_reused(propose_keyed(proposer, request, command, timeout, Overload::Wait).await)
+}
+
+/// Works like [`propose_request`], but reports a reply that is gone as any session does.
+pub async fn propose_once<P: Propose>(
+    proposer: &P,
+    request: KeyedRequest,
+    command: Command,
+    timeout: Duration,
+) -> Outcome {
+    propose_request(proposer, request, command, timeout).await.map_err(as_in_session)
 }
 
 /// Works like [`propose_once`], but does not retry after [`ProposeError::Overloaded`].
 pub async fn try_propose_once<P: Propose>(
     proposer: &P,
-    key: IdempotencyKey,
+    request: KeyedRequest,
     command: Command,
     timeout: Duration,
 ) -> Outcome {
-    propose_keyed(proposer, key, None, command, timeout, Overload::Fail).await
-}
-
-/// Works like [`propose_once`], but refuses another request under a used key.
-pub async fn propose_request<P: Propose>(
-    proposer: &P,
-    KeyedRequest { key, hash, .. }: KeyedRequest,
-    command: Command,
-    timeout: Duration,
-) -> Outcome {
-    let applied =
-        propose_keyed(proposer, key, Some(hash), command, timeout, Overload::Wait).await?;
-    match applied.is_same_request {
-        Some(false) => Err(ProposeError::KeyReused { position: applied.position }),
-        _ => Ok(applied),
-    }
+    unless_reused(try_propose_hashed(proposer, request, command, timeout).await)
+        .map_err(as_in_session)
 }
 
 /// Works like [`try_propose_once`], and leaves it to the caller to judge `is_same_request`.
 #[doc(hidden)]
 pub async fn try_propose_hashed<P: Propose>(
     proposer: &P,
-    KeyedRequest { key, hash, .. }: KeyedRequest,
+    request: KeyedRequest,
     command: Command,
     timeout: Duration,
 ) -> Outcome {
-    propose_keyed(proposer, key, Some(hash), command, timeout, Overload::Fail).await
+    propose_keyed(proposer, request, command, timeout, Overload::Fail).await
+}
+
+fn unless_reused(outcome: Outcome) -> Outcome {
+    let applied = outcome?;
+    match applied.is_same_request {
+        Some(false) => Err(ProposeError::KeyReused { position: applied.position }),
+        _ => Ok(applied),
+    }
+}
+
+fn as_in_session(error: ProposeError) -> ProposeError {
+    match error {
+        ProposeError::ReplyNotKept { .. } => ProposeError::ReplyForgotten,
+        other => other,
+    }
 }
 
 async fn propose_keyed<P: Propose>(
     proposer: &P,
-    key: IdempotencyKey,
-    request_hash: Option<u64>,
+    KeyedRequest { key, hash, .. }: KeyedRequest,
     command: Command,
     timeout: Duration,
     overload: Overload,
@@ -140,7 +151,7 @@ async fn propose_keyed<P: Propose>(
         let mut command = stamped(command, id, sequence, 1);
         if let Some(session) = &mut command.session {
             session.is_key = true;
-            session.request_hash = request_hash;
+            session.request_hash = Some(hash);
         }
         command
     };
@@ -448,8 +459,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_command_with_a_key_opens_its_session_and_is_sent_again_if_it_came_first() {
         let script = Script::new([unknown(), expired()]);
-        let key = IdempotencyKey::from([7; 16]);
-        let applied = propose_once(&script, key, Command::new("command"), LONG).await.unwrap();
+        let request = KeyedRequest::new([7; 16], "request");
+        let applied = propose_once(&script, request, Command::new("command"), LONG).await.unwrap();
         assert_eq!(applied.reply, "command");
         assert_eq!(script.sequences(), [0, 1, 0, 1]);
     }

@@ -8,7 +8,9 @@ use std::io::Read;
 use bytes::Bytes;
 use clap::ValueEnum;
 use raft_core::error::MachineError;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 use raft_core::testing::{Flaw, PlantedBug};
 
 use crate::ledger::Ledger;
@@ -340,6 +342,14 @@ impl OnDiskStateMachine for BuggyLedger {
         self.ledger.restore(from, records)?;
         self.ledger.tamper(|commands| drop(commands.splice(..0, before)));
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        self.ledger.holds_data()
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

@@ -8,7 +8,9 @@ use bytes::Bytes;
 use raft_core::command::codec;
 use raft_core::error::MachineError;
 use raft_core::leader::{Timers, WakeUp};
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 use tokio::time::Instant;
 
 /// A command grants a lease, which is named by its index. It begins with the lifetime in
@@ -80,6 +82,14 @@ impl OnDiskStateMachine for Leases {
         self.state().timers = codec::decode(&image).map_err(MachineError::new)?;
         self.keep(records);
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

@@ -9,7 +9,7 @@ use identity_store::{IdentityReader, IdentityStore, MemoryDatabase, Reply};
 use raft_core::error::MachineError;
 use raft_core::membership::{ClusterId, NodeId};
 use raft_core::state_machine::{
-    Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader, SnapshotWriter,
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader, SnapshotWriter,
 };
 
 use crate::alarms::Alarms;
@@ -196,6 +196,14 @@ impl OnDiskStateMachine for Directory {
                 ledger.restore(&mut image.as_slice(), &[])
             }))
         }))
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        self.store.holds_data()
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

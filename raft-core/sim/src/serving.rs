@@ -8,7 +8,9 @@ use raft_core::error::MachineError;
 use raft_core::leader::WakeUp;
 use raft_core::membership::{ClusterId, NodeId};
 use raft_core::query::QueryTypes;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 
 use crate::alarms::{Alarms, is_wake_up};
 use crate::bugs::Bug;
@@ -97,6 +99,14 @@ impl OnDiskStateMachine for Serving {
         self.machine.restore(from, records)?;
         self.all.alarms(self.id, |alarms| *alarms = restored);
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        self.machine.holds_data()
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

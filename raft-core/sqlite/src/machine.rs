@@ -54,7 +54,8 @@ pub(crate) type Seed = [u8; 32];
 #[serde(transparent)]
 pub struct Input<C>(pub(crate) Kind<C>);
 
-// Logs and backups contain this layout, so only append variants.
+// Logs and backups contain this layout, so only append variants. `propose_once` finds the seed by
+// their names.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum Kind<C> {
     Command(C),

@@ -24,7 +24,7 @@ use crate::consensus::log::Log;
 use crate::consensus::types::{LogEntry, Payload, TypeConfig, Vote, log_id};
 use crate::consensus::wire::encode_entry;
 use crate::state_machine::{
-    Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+    Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::offer::SnapshotOffers;
@@ -68,6 +68,14 @@ impl OnDiskStateMachine for Counter {
         self.count = u64::from_be_bytes(count);
         self.records = kept(records);
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

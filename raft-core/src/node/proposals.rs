@@ -9,6 +9,7 @@ use raft_core_types::applied::Applied;
 use raft_core_types::command::Command;
 use raft_core_types::error::ProposeError;
 use raft_core_types::id::SessionId;
+use raft_core_types::schema::Schema;
 use telegraph_proto::raft as proto;
 use tokio::time::Instant;
 
@@ -94,6 +95,11 @@ impl Node {
     /// Returns the types of a typed service.
     pub(crate) fn types(&self) -> Option<&Arc<CheckedTypes>> {
         self.running.members.types.as_ref()
+    }
+
+    /// Returns their description.
+    pub(crate) fn schema(&self) -> Option<&Schema> {
+        self.types().map(|types| &types.own)
     }
 }
 

@@ -46,7 +46,7 @@ pub(super) fn check(
     observer: &Observer,
 ) -> Result<(Arc<CheckedTypes>, Option<String>), StartError> {
     let text = schema_file::read(&directory.files)?;
-    let recorded = Schema::parse(text.as_bytes());
+    let recorded = schema_file::parse(&text);
     let own = types.describe(&recorded);
     let build = format!("{}{own}", types.names());
     let build = crc32c::crc32c_append(program::checksum(), build.as_bytes());
@@ -150,18 +150,12 @@ impl Stored<'_> {
         snapshot.as_ref().map_or(Ok(()), |file| self.check_snapshot(file, is_purged))?;
         let from = snapshot.map_or(0, |file| file.upto().index.saturating_add(1));
         let newest = log.map_or(Ok(u32::MAX), |log| self.check_log(&log, from))?;
-        for renamed in &self.changes.renamed {
-            tracing::warn!(
-                %renamed,
-                "stored data is read under another name; check that the field or variant was only \
-                 renamed"
-            );
-        }
         if let Some(recorded) = &self.recorded {
             // After a rollback, a version that left no command is free for other types.
             schema.keep(recorded, newest.max(schema.version()));
         }
-        Ok(format!("{}sound {}..{}\n", schema.of_data(), self.sound.start, self.sound.end))
+        let schema = schema.of_data().with_binding_names();
+        Ok(format!("{schema}sound {}..{}\n", self.sound.start, self.sound.end))
     }
 
     /// Decodes the snapshot if the state was narrowed, or if the log cannot replace it.

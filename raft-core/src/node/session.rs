@@ -53,8 +53,9 @@ impl Node {
     /// can be a [`IdempotencyKey`], provided that they are used for nothing else; include the
     /// identity of the client in it.
     ///
-    /// Another command under the same key is not applied and returns the reply of the first one. To
-    /// have it refused, use [`Node::propose_request`].
+    /// [Another command](crate::guide::guarantees#idempotency-keys) under the same key fails with
+    /// [`ProposeError::KeyReused`]. If a retry can differ, as by a fresh id or the time, use
+    /// [`Node::propose_request`].
     ///
     /// By default, a cluster sustains about 430 new keys a second, and refuses more with
     /// [`ProposeError::Overloaded`]. [`Node::set_key_limits`] raises that.
@@ -77,12 +78,14 @@ impl Node {
         command: impl Into<Command>,
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
-        raft_core_rpc::session::propose_once(self, key.into(), command.into(), timeout).await
+        let command = command.into();
+        let request = KeyedRequest::of_command(key.into(), &command, self.schema());
+        raft_core_rpc::session::propose_once(self, request, command, timeout).await
     }
 
-    /// Works like [`propose_once`](Node::propose_once), but fails with [`ProposeError::KeyReused`]
-    /// if the key was used for another request. A cluster from before 0.1.2 checks that only for
-    /// keys that it has received since [`Node::finish_upgrade`].
+    /// Works like [`propose_once`](Node::propose_once), but compares the requests instead of the
+    /// commands, so that a retry may have a fresh id or time. A cluster from before 0.1.2 compares
+    /// only under keys that it has received since [`Node::finish_upgrade`].
     ///
     /// # Examples
     /// ```no_run
@@ -135,6 +138,8 @@ impl Node {
         command: impl Into<Command>,
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
-        raft_core_rpc::session::try_propose_once(self, key.into(), command.into(), timeout).await
+        let command = command.into();
+        let request = KeyedRequest::of_command(key.into(), &command, self.schema());
+        raft_core_rpc::session::try_propose_once(self, request, command, timeout).await
     }
 }

@@ -68,7 +68,8 @@ pub(crate) async fn start(
     let options = StartOptions { accept_changed_replies, ..options };
     let mut config = with_effective_heartbeat(config);
 
-    let storage = open_storage(&config, &environment, machine.types()).await?;
+    let types = machine.declaration().map(|declared| declared.types);
+    let storage = open_storage(&config, &environment, types).await?;
     // A node that finds its cluster itself has generated its own id.
     config.node_id = storage.directory.identity.node_id;
 

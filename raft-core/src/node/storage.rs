@@ -109,7 +109,7 @@ impl NodeStorage {
             .map_err(|source| StartError::Io { path, source })?;
         let mut snapshots = snapshots.with_random(Arc::clone(&environment.random));
         if let Some(types) = &types {
-            snapshots.schema = types.own.of_snapshots().to_string().into();
+            snapshots.schema = types.own.of_snapshots().with_binding_names().to_string().into();
         }
         Ok(NodeStorage {
             directory,

@@ -10,7 +10,9 @@ use raft_core_types::error::ProposeError;
 
 use super::*;
 use crate::error::ReadError;
-use crate::state_machine::{Entry, MachineError, RecordChanges, Records, SnapshotWriter};
+use crate::state_machine::{
+    Declaration, Entry, MachineError, RecordChanges, Records, SnapshotWriter,
+};
 use crate::transport::{Acceptor, AnyConnection, Tcp, Transport};
 use crate::types::read_level::ReadLevel;
 use crate::types::status::Role;
@@ -39,6 +41,14 @@ impl OnDiskStateMachine for Nothing {
 
     fn restore(&mut self, _: &mut dyn Read, _: &Records) -> Result<(), MachineError> {
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

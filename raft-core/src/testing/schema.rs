@@ -12,17 +12,16 @@ use crate::typed::state_machine::StateMachine;
 /// Asserts that `M` reads all data of the types described in a file, which you commit. Creates the
 /// file if it is missing, and updates it after a harmless edit.
 ///
-/// Knowing no data, it is stricter than a node: it also panics if a last variant was removed, an
-/// integer narrowed, or a name changed without `#[serde(alias = "old")]`. To accept such an edit,
-/// delete the file. It also panics if [a type](crate::guide::types) has values that cannot be
-/// stored.
+/// Knowing no data, it is stricter than a node: it also panics if a last variant was removed or an
+/// integer narrowed. To accept such an edit, delete the file. It also panics if
+/// [a type](crate::guide::types) has values that cannot be stored.
 #[track_caller]
 pub fn assert_schema<M: StateMachine>(path: impl AsRef<Path>) {
     assert_types(&types_of::<M>(), path);
 }
 
-/// Works like [`assert_schema`], for the
-/// [`types`](crate::state_machine::OnDiskStateMachine::types) of a machine on disk.
+/// Works like [`assert_schema`], for the [`types`](crate::state_machine::Declaration::types) that
+/// a machine on disk declares.
 #[track_caller]
 pub fn assert_types(types: &Types, path: impl AsRef<Path>) {
     if let Err(why) = update(types, path.as_ref()) {
@@ -58,13 +57,9 @@ fn update(types: &Types, path: &Path) -> Result<(), Box<dyn std::error::Error>> 
             )
             .into());
         }
-        let changes = own.reads(&recorded.of_data())?;
+        let changes = own.reads(&recorded.of_data().with_binding_names())?;
         if let Some(change) = changes.narrowed.into_iter().next() {
             return Err(change.into());
-        }
-        if let Some(renamed) = changes.renamed.first() {
-            let remedy = "If it means the same, keep the old name as #[serde(alias)]";
-            return Err(format!("{renamed}. {remedy}; otherwise raise VERSION and convert").into());
         }
         own.keep(recorded, version);
     }

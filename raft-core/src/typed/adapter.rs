@@ -11,12 +11,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft_core_types::codec::Undecodable;
 use raft_core_types::position::Position;
-use raft_core_types::schema::{QueryTypes, Types};
+use raft_core_types::schema::QueryTypes;
 use raft_core_types::typed_reply::TypedReply;
 
 use crate::consensus::apply::recovery::applied_in;
 use crate::state_machine::{
-    Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+    Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
 use crate::typed::image::{self, readable};
 use crate::typed::protocol::types_of;
@@ -104,8 +104,13 @@ impl<M: StateMachine> Adapter<M> {
 type Decoded<M> = Result<<M as StateMachine>::Command, Undecodable>;
 
 impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
-    fn types(&self) -> Option<Types> {
-        M::CHECKS_TYPES.then(types_of::<M>)
+    /// The state is empty at each start.
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        M::CHECKS_TYPES.then(|| Declaration::of::<M>(M::VERSION).with_types(types_of::<M>()))
     }
 
     fn next_wake_up(&self) -> Result<Option<WakeUp>, MachineError> {

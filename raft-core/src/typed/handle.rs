@@ -5,6 +5,7 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use raft_core_rpc::packer::Packer;
+use raft_core_rpc::session::propose_once;
 use raft_core_types::answer::Answer;
 use raft_core_types::applied::Applied;
 use raft_core_types::command::Command;
@@ -55,7 +56,7 @@ impl<P: Protocol> Handle<P> {
     /// [`CHECKS_TYPES`](crate::StateMachine::CHECKS_TYPES).
     #[must_use]
     pub fn schema(&self) -> Option<&Schema> {
-        self.node.types().map(|types| &types.own)
+        self.node.schema()
     }
 
     /// Encodes a command for the calls of [`node`](Handle::node). Fails if it has no encoding, or
@@ -106,14 +107,16 @@ impl<P: Protocol> Handle<P> {
 
     /// Proposes a command under an idempotency key. If it is proposed again under the same key, by
     /// any client and through any member, it is still applied only once and returns its first
-    /// reply; see [`Node::propose_once`].
+    /// reply. Another command under that key is refused; see [`Node::propose_once`].
     pub async fn propose_once(
         &self,
         key: impl Into<IdempotencyKey>,
         command: &P::Command,
         timeout: Duration,
     ) -> Result<Answer<P::Reply>, CommandError> {
-        answered(self.node.propose_once(key, self.encode(command)?, timeout).await)
+        let command = self.encode(command)?;
+        let request = KeyedRequest::of_typed_command(key.into(), &command, self.schema());
+        answered(propose_once(&self.node, request, command, timeout).await)
     }
 
     /// Proposes a command once for its key, and refuses another request under that key; see

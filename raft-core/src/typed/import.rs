@@ -30,8 +30,7 @@ pub fn store(
     let to = to.as_ref();
     // Many stores create themselves at a wrong path. The guards at a start need this answer too.
     if !store.holds_data().map_err(|error| failed(to, error))? {
-        let why = "nothing was imported, because the store has no data. Check its path, and that \
-                   it implements `holds_data`";
+        let why = "nothing was imported, because the store has no data. Check its path";
         return Err(OfflineError::refused(to, why));
     }
     write(&mut store, to)

@@ -26,7 +26,7 @@ use crate::types::typed_support::TypedSupport;
 ///
 /// A store of your own can implement it too, to be called through a
 /// [`Handle`](crate::command::Handle). It must then apply each entry with
-/// [`Entry::apply_typed`], and should return a [`Declaration`].
+/// [`Entry::apply_typed`], and return a [`Declaration`].
 pub trait Protocol: 'static {
     /// Command that clients propose.
     type Command: Serialize + DeserializeOwned + Send + Sync + 'static;

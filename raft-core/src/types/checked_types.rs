@@ -28,7 +28,8 @@ pub(crate) struct CheckedTypes {
 
 impl CheckedTypes {
     pub(crate) fn new(types: Types, own: Schema) -> CheckedTypes {
-        let (text, converted) = (own.to_string().into(), own.converted_versions());
+        let text = own.clone().with_binding_names().to_string().into();
+        let converted = own.converted_versions();
         let (held_back, narrower) = Default::default();
         let variants = Variants::of_commands(&own);
         CheckedTypes { types, own, text, converted, variants, held_back, narrower }

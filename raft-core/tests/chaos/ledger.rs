@@ -8,7 +8,9 @@ use bytes::Bytes;
 use raft_core::Position;
 use raft_core::error::MachineError;
 use raft_core::membership::NodeId;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 
 /// State of all members' state machines. It survives a restart of a member, as a disk would.
 #[derive(Clone, Debug, Default)]
@@ -161,6 +163,14 @@ impl OnDiskStateMachine for Ledger {
         keep(&mut held, records);
         self.all.with(self.id, |old| *old = held);
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

@@ -58,6 +58,10 @@ build! { First {} Old { Add { amount: u64 } } [Add { amount } => amount] -> u64;
 build! { Appended {} More { Add { amount: u64 }, One }
 [Add { amount } => amount, One => 1] -> u64; }
 build! { Renamed {} Words { Plus { by: u64 } } [Plus { by } => by] -> u128; }
+build! { Aliased {} Known { #[serde(alias = "Add")] Plus { #[serde(alias = "amount")] by: u64 } }
+[Plus { by } => by] -> u128; }
+build! { Subscribed { wants_newsletter: bool } Sum { Add(u64) } [Add(by) => by] -> u64; }
+build! { Promoted { is_admin: bool } Tally { Add(u64) } [Add(by) => by] -> u64; }
 build! { Swapped {} Turned { Sub(u64), Add(u64) } [Add(by) => by, Sub(_) => 0] -> u64; }
 build! { Signed {} Sign { Add { amount: i64 } } [Add { amount } => amount.unsigned_abs()] -> u64; }
 build! { Grown { count: u64 } Same { Add(u64) } [Add(by) => by] -> u64; }
@@ -217,6 +221,19 @@ async fn until_accepted<M: Build>(node: &TypedNode<M>, command: &M::Command) {
     timeout(TIMEOUT, Box::pin(attempts)).await.unwrap();
 }
 
+/// Waits until `other` has refused the attempt of `founder` to form a cluster.
+async fn refuses_to_form(founder: &Node, other: &Node, what: &str) {
+    let mut events = other.events();
+    let refusal = until("the refusal", async || {
+        let Ok(Event::CallerRejected { why, .. }) = events.try_recv() else { return false };
+        why.contains(what)
+    });
+    tokio::select! {
+        _ = founder.bootstrap() => panic!("the cluster was formed"),
+        () = refusal => {}
+    }
+}
+
 /// Proposes on `leader` as the leader, after taking the leadership from `other` if necessary.
 async fn as_leader(
     leader: &Node,
@@ -248,12 +265,43 @@ async fn an_edit_reads_log_snapshot_and_backup_right_or_changes_no_file() {
             site.refuses::<Grown>("State.count: was added", "decode_state").await;
             site.refuses::<Answering>("Reply: u64 became i64", "append a variant").await;
             site.refuses::<Strict>("can no longer be decoded", "Undo").await;
+            site.refuses::<Renamed>("Command::Add: is now read as Plus", "alias").await;
             site.reads::<Converted>(100).await;
             // The rollback frees version 2 for other types.
-            site.reads::<Renamed>(100).await;
+            site.reads::<Aliased>(100).await;
             site.reads::<Second>(100).await;
         }
     }
+}
+
+const REPLACED: &str = "State.wants_newsletter: is now read as is_admin";
+
+#[tokio::test]
+async fn a_replaced_field_is_refused_in_a_directory_a_backup_and_a_snapshot() {
+    let site = Site::written::<Subscribed>(&Sum::Add(10), true).await;
+    for site in [site.restored(), site] {
+        site.refuses::<Promoted>(REPLACED, "alias").await;
+        fs::remove_file(site.path(1).join("schema")).unwrap();
+        site.refuses::<Promoted>(REPLACED, "alias").await;
+        site.reads::<Subscribed>(100).await;
+    }
+}
+
+#[tokio::test]
+async fn the_digest_in_the_refusal_accepts_a_replaced_field() {
+    build! { Meant { is_admin: bool } Count { Add(u64) } [Add(by) => by] -> u64;
+        const ACCEPTED_CHANGES: &[&str] = &["e8aba9798769"];
+    }
+    let site = Site::written::<Subscribed>(&Sum::Add(10), true).await;
+    site.reads::<Meant>(100).await;
+}
+
+#[tokio::test]
+async fn members_with_a_replaced_field_refuse_each_other() {
+    let site = Site::of(2);
+    let old = site.start::<Subscribed>(1).await;
+    let new = site.start::<Promoted>(2).await;
+    refuses_to_form(old.node(), new.node(), REPLACED).await;
 }
 
 #[tokio::test]
@@ -385,15 +433,7 @@ async fn a_member_with_other_types_is_refused_or_stops_and_never_skips() {
     let site = Site::of(3);
     let nodes = [site.start::<First>(1).await, site.start(2).await];
     let signed = site.start::<Signed>(3).await;
-    let mut events = signed.node().events();
-    let refusal = until("the refusal", async || {
-        matches!(events.try_recv(), Ok(Event::CallerRejected { why, .. })
-            if why.contains("Command::Add.amount: u64 became i64"))
-    });
-    tokio::select! {
-        _ = nodes[0].bootstrap() => panic!("the cluster was formed"),
-        () = refusal => {}
-    }
+    refuses_to_form(nodes[0].node(), signed.node(), "Command::Add.amount: u64 became i64").await;
 
     let third = site.replace::<Appended>(signed.node()).await;
     nodes[0].bootstrap().await.unwrap();

@@ -9,7 +9,7 @@ use raft_core::error::MachineError;
 use raft_core::membership::ClusterId;
 use raft_core::query::QueryTypes;
 use raft_core::state_machine::{
-    Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+    Declaration, Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
 
 /// State of the machine. It survives the machine, as a disk would.
@@ -154,6 +154,14 @@ impl OnDiskStateMachine for Journal {
             keep(&mut held.records, records);
         });
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

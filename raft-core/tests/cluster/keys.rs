@@ -16,7 +16,10 @@ const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3600);
 
 async fn once(node: &Node, key: u128) -> Result<Applied, ProposeError> {
-    node.propose_once(key.to_be_bytes(), key.to_string(), 3 * SECOND).await
+    let mut applied = node.propose_once(key.to_be_bytes(), key.to_string(), 3 * SECOND).await?;
+    // Only the keys of a finished upgrade have a hash.
+    applied.is_same_request = None;
+    Ok(applied)
 }
 
 fn replayed(first: &Applied) -> Applied {
@@ -110,6 +113,10 @@ async fn request(node: &Node, key: &str, request: &'static str) -> Result<Applie
     node.propose_request(KeyedRequest::new(key, request), request, TIMEOUT).await
 }
 
+fn is_reused(outcome: Result<Applied, ProposeError>, first: &Applied) -> bool {
+    matches!(outcome, Err(ProposeError::KeyReused { position }) if position == first.position)
+}
+
 #[test]
 fn the_hash_of_a_request_is_pinned() {
     assert_eq!(KeyedRequest::new("any", "order 17").hash, 0x0bcc_920e_3938_c1b8);
@@ -130,12 +137,30 @@ async fn only_keys_from_after_the_finished_upgrade_refuse_another_request() {
     assert_eq!(request(&node, "old", "other").await.unwrap(), replayed(&old));
     let new = request(&node, "new", "two").await.unwrap();
     assert!(!new.replayed && request(&node, "new", "two").await.unwrap().replayed);
-    let refused = request(&node, "new", "other").await;
-    assert!(
-        matches!(refused, Err(ProposeError::KeyReused { position }) if position == new.position)
-    );
-    assert_eq!(node.propose_once("new", "other", TIMEOUT).await.unwrap(), replayed(&new));
+    assert!(is_reused(request(&node, "new", "other").await, &new));
+    assert_eq!(node.propose_once("old", "other", TIMEOUT).await.unwrap(), replayed(&old));
+    assert!(is_reused(node.propose_once("new", "other", TIMEOUT).await, &new));
     cluster.agree_on(&["one", "two"].map(str::to_owned)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_command_under_a_used_key_is_refused_by_each_member_also_after_a_snapshot() {
+    let cluster = Cluster::simulated(|_| {}).await;
+    let first = cluster.node(1).propose_once("order", "pay 12", TIMEOUT).await.unwrap();
+    for id in 1..=3 {
+        cluster.agree_on(&["pay 12".to_owned()]).await;
+        cluster.node(id).take_snapshot().await.unwrap();
+        cluster.halt(id).await;
+        cluster.kept(id).with(|held| *held = Default::default());
+        cluster.start(id).await;
+        make_leader(&cluster, id).await;
+
+        let node = cluster.node(id);
+        assert!(is_reused(node.propose_once("order", "pay 21", TIMEOUT).await, &first));
+        assert!(is_reused(node.try_propose_once("order", "pay 21", TIMEOUT).await, &first));
+        let again = node.propose_once("order", "pay 12", TIMEOUT).await.unwrap();
+        assert_eq!((again.position, &again.reply), (first.position, &first.reply));
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -183,7 +183,8 @@ async fn sessions_come_along_with_a_snapshot() {
     for _ in 0..2 {
         make_leader(&cluster, away).await;
         let again = cluster.node(away).propose_once(key, "once", TIMEOUT).await.unwrap();
-        assert_eq!(again, Applied::new(once.position, once.reply.clone(), true));
+        assert!(again.replayed);
+        assert_eq!((again.position, &again.reply), (once.position, &once.reply));
         cluster.node(away).take_snapshot().await.unwrap();
         cluster.halt(away).await;
         cluster.kept(away).with(|held| *held = Default::default());

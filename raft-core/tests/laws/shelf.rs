@@ -12,7 +12,9 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use raft_core::error::MachineError;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 
 /// Flaw of a shelf.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -264,6 +266,14 @@ impl OnDiskStateMachine for Shelf {
         self.state(|state| *state = new);
         self.save();
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

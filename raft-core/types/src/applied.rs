@@ -18,8 +18,8 @@ pub struct Applied {
     /// True if the command's session had already applied it, at `position`. `reply` is then the
     /// original reply.
     pub replayed: bool,
-    /// Whether a replayed [`KeyedRequest`](crate::request::KeyedRequest) has the hash of the first
-    /// one. It is `None` if the cluster has kept no hash.
+    /// Whether a replayed command or [`KeyedRequest`](crate::request::KeyedRequest) has the hash of
+    /// the first one. It is `None` if the cluster has kept no hash that it can compare.
     pub is_same_request: Option<bool>,
 }
 

@@ -101,11 +101,11 @@ pub enum ProposeError {
         /// Maximum number of levels. Types with very large stack frames reach fewer.
         limit: u32,
     },
-    /// The key of a [`KeyedRequest`](crate::request::KeyedRequest) was used for a request with
-    /// another hash. This one was not applied.
+    /// The idempotency key was used for another command, or for another
+    /// [`KeyedRequest`](crate::request::KeyedRequest). This one was not applied.
     #[error(
         "the key was used for a different request, which was applied at {position}. If this is a \
-         retry, send it exactly as before"
+         retry, send it exactly as before; a new request needs a new key"
     )]
     KeyReused {
         /// Position of the first command.

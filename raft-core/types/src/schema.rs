@@ -9,6 +9,7 @@
 //! - `description.rs`: the layouts of a service; `types.rs`: their source; `change.rs`: the error.
 //! - `checksum.rs` sums encoded values whatever the order of their maps, and `specimens.rs` makes
 //!   a value for each part of a type.
+//! - `ordered.rs` gives equal commands equal bytes, for the hashes of idempotency keys.
 //! - `queries.rs`: the layouts of queries, which are not stored.
 //! - `stored_form.rs` and `json.rs` show encoded values to people.
 
@@ -18,6 +19,7 @@ mod compare;
 mod description;
 mod json;
 pub(crate) mod layout;
+pub(crate) mod ordered;
 mod payload;
 mod probe;
 mod queries;

@@ -5,7 +5,9 @@ use std::io::{self, Read};
 
 use bytes::Bytes;
 use raft_core::error::MachineError;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 
 /// Counts commands in memory. After a restart, it is rebuilt from snapshot and log.
 #[derive(Debug, Default)]
@@ -68,6 +70,14 @@ impl OnDiskStateMachine for Counter {
         self.records.clear();
         self.keep(records);
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

@@ -5,7 +5,6 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use raft_core::command::schema::Types;
 use raft_core::command::{Handle, Protocol};
 use raft_core::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
@@ -36,8 +35,9 @@ impl OnDiskStateMachine for Store {
         self.is_declared.then(|| Declaration::of::<Store>(1))
     }
 
-    fn types(&self) -> Option<Types> {
-        Some(Types::new::<(String, Bytes), (), _>(1, Store::read_command))
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        let any = self.db.query_row("SELECT EXISTS (SELECT * FROM map)", [], |row| row.get(0));
+        any.map_err(MachineError::new)
     }
 
     fn records(&self) -> Result<Vec<(Vec<u8>, Vec<u8>)>, MachineError> {

@@ -9,7 +9,9 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use raft_core::error::MachineError;
 use raft_core::membership::{Member, Role};
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 use raft_core::{Config, Node, Tls};
 use raft_core_client::request::KeyedRequest;
 use raft_core_client::{Client, ClientConfig, ConnectError, ProposeError};
@@ -56,6 +58,14 @@ impl OnDiskStateMachine for Echo {
     fn restore(&mut self, _: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
         self.records = kept(records).collect();
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {
@@ -205,8 +215,10 @@ async fn a_key_takes_one_entry_once_a_member_has_set_limits() {
     let before = node.applied().index;
     let first = client.propose_once("key", "first", TIMEOUT).await.unwrap();
     assert_eq!(first.position.index, before + 1);
-    let again = client.propose_once("key", "second", TIMEOUT).await.unwrap();
+    let again = client.propose_once("key", "first", TIMEOUT).await.unwrap();
     assert_eq!((again.position, again.reply, again.replayed), (first.position, first.reply, true));
+    let other = client.propose_once("key", "second", TIMEOUT).await;
+    assert!(matches!(other, Err(ProposeError::KeyReused { .. })), "{other:?}");
     node.halt().await;
 }
 
@@ -224,7 +236,11 @@ async fn a_retry_whose_reply_is_gone_learns_the_position() {
         matches!(again, Err(ProposeError::ReplyNotKept { position }) if position == first.position),
         "{again:?}"
     );
-    let released = client.propose_once("key", long, TIMEOUT).await;
-    assert!(matches!(released, Err(ProposeError::ReplyForgotten)), "{released:?}");
+
+    client.propose_once("once", long.clone(), TIMEOUT).await.unwrap();
+    let again = client.propose_once("once", long, TIMEOUT).await;
+    assert!(matches!(again, Err(ProposeError::ReplyForgotten)), "{again:?}");
+    let other = client.propose_once("once", "short", TIMEOUT).await;
+    assert!(matches!(other, Err(ProposeError::KeyReused { .. })), "{other:?}");
     node.halt().await;
 }

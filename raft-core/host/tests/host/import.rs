@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use bytes::Bytes;
 use raft_core::command::{Handle, Protocol};
 use raft_core::state_machine::{
-    Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+    Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
 use raft_core::{Node, ReadLevel, import};
 use raft_core_host::embedded::{Error, Running};
@@ -106,6 +106,10 @@ impl OnDiskStateMachine for Letters {
         content.rows = io::read_to_string(from)?;
         content.records = records.iter().cloned().collect();
         Ok(())
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

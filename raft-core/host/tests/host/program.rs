@@ -205,11 +205,11 @@ fn main() {
         store if let Ok(release) = std::env::var("RELEASE") => {
             crate::releases::run(store, &release, &arguments)
         }
-        "memory" => run(Host::memory::<InMemory>("notes").schemas().authorize(allows), &arguments),
-        _ => run(
-            Host::tables::<InTables>("notes").schemas().deny_unknown_fields().authorize(allows),
+        "memory" => run(
+            Host::memory::<InMemory>("notes").schemas().ignore_unknown_fields().authorize(allows),
             &arguments,
         ),
+        _ => run(Host::tables::<InTables>("notes").schemas().authorize(allows), &arguments),
     };
     std::process::exit((0..=u8::MAX).find(|it| ExitCode::from(*it) == code).unwrap().into());
 }

@@ -163,11 +163,9 @@ pub(crate) fn run(store: &str, release: &str, arguments: &str) -> ExitCode {
 }
 
 fn in_memory<R: Release>(arguments: &str) -> ExitCode {
-    let host = Host::memory::<Alarm<bool, R>>("notes");
-    host.deny_unknown_fields().run_with(arguments.split_whitespace())
+    Host::memory::<Alarm<bool, R>>("notes").run_with(arguments.split_whitespace())
 }
 
 fn in_tables<R: Release>(arguments: &str) -> ExitCode {
-    let host = Host::tables::<Alarm<Table<(), bool>, R>>("notes");
-    host.deny_unknown_fields().run_with(arguments.split_whitespace())
+    Host::tables::<Alarm<Table<(), bool>, R>>("notes").run_with(arguments.split_whitespace())
 }

@@ -56,9 +56,9 @@ async fn status_names_the_nodes_for_which_timers_wait() {
     until("the timer", async || new.notes().await == false && !status().contains("timers")).await;
 }
 
-/// Only the program on tables denies them.
+/// The program in memory ignores them, and the one on tables has the default.
 #[tokio::test]
-async fn unknown_fields_are_refused_only_on_request_and_the_document_says_so() {
+async fn unknown_fields_are_refused_unless_they_are_ignored_and_the_document_says_so() {
     for (store, status, allowed) in [("memory", 200, Value::Null), ("tables", 400, json!(false))] {
         let site = Site::new(store);
         let node = site.dev("").await;

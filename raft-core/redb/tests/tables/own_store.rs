@@ -204,6 +204,15 @@ async fn a_trial_that_has_passed_costs_no_rebuild() {
 }
 
 #[tokio::test]
+async fn rows_from_before_the_first_start_are_refused_and_kept() {
+    let server = Server::new();
+    write(&server.at("store"), Content { holders: vec!["old".into()], ..Content::default() }, &[]);
+
+    assert!(matches!(server.try_start::<UNDECLARED>().await, Err(StartError::ForeignStore(_))));
+    assert_eq!(read(&server.at("store")).holders, ["old"]);
+}
+
+#[tokio::test]
 async fn a_restore_is_checked_also_beside_the_source_of_its_import() {
     let (first, second) = (Server::new(), Server::new());
     for server in [&first, &second] {

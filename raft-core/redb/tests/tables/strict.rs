@@ -5,7 +5,9 @@ use std::path::Path;
 
 use bytes::Bytes;
 use raft_core::error::StrictModeError;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 use raft_core::{Context, NodeBuilder};
 use raft_core_redb::{MachineError, RedbMachine, RedbNode, Store, Table};
 use serde::{Deserialize, Serialize};
@@ -38,6 +40,14 @@ impl<M: RedbMachine> OnDiskStateMachine for Earlier<M> {
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
         self.0.restore(from, records)
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        self.0.holds_data()
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

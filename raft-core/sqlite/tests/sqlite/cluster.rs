@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raft_core::command::KeyedRequest;
-use raft_core::error::StartError;
+use raft_core::error::{CommandError, ProposeError, StartError};
 use raft_core::membership::Member;
 use raft_core::offline::restore::{Restore, restore};
 use raft_core::{Context, Node, NodeBuilder, Position, ReadLevel};
@@ -109,6 +109,23 @@ where
 
 async fn ask<M: SqliteMachine>(node: &SqliteNode<M>, sql: &'static str) -> String {
     node.read(PATIENCE, move |db| query(db, sql)).await.unwrap().value
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_may_have_another_seed_but_not_another_command() {
+    let site = Site::of(1);
+    let node = site.start::<Club<1>>(1).await;
+    until("it is ready", async || node.readiness().is_ok()).await;
+    let join = async |name: &str| {
+        node.propose_once("key", &Input::seeded(Command::Join(name.into())), PATIENCE).await
+    };
+
+    let first = join("amy").await.unwrap();
+    assert_eq!(join("amy").await.unwrap().position, first.position);
+    assert!(matches!(
+        join("may").await,
+        Err(CommandError::Propose(ProposeError::KeyReused { .. }))
+    ));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,7 +12,8 @@ use crate::consensus::apply::trial;
 use crate::identity::cluster_line::NO_CLUSTER;
 use crate::runtime::applying::applying;
 use crate::state_machine::{
-    Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader, SnapshotWriter,
+    Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader,
+    SnapshotWriter,
 };
 use crate::types::timers::WakeUp;
 use crate::types::typed_support::{FreesSpace, TypedSupport};
@@ -125,6 +126,10 @@ where
 
     fn holds_data(&self) -> Result<bool, MachineError> {
         self.machine.holds_data()
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        self.machine.declaration()
     }
 
     fn unusable_records(&self) -> Option<Vec<(Vec<u8>, Vec<u8>)>> {

@@ -41,7 +41,8 @@ pub(crate) fn capture(
     // A sum of zero would tell every guard that there is no data to lose.
     state.records.history = state.records.history.max(Some(1));
 
-    let schema = machine.types().map(|types| types.describe([]).of_snapshots().to_string());
+    let schema = machine.declaration().map(|declared| declared.types.describe([]));
+    let schema = schema.map(|it| it.of_snapshots().with_binding_names().to_string());
     let meta = describe(&state, format!("{MARK}{lineage}"), schema.unwrap_or_default().into());
     machine.belongs_to(lineage)?;
     let image = machine.snapshot()?;

@@ -18,7 +18,9 @@ use crate::consensus::tests::kept;
 use crate::consensus::types::{LogEntry, Proposal, log_id};
 use crate::consensus::wire::wire_stored;
 use crate::error::StartError;
-use crate::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use crate::state_machine::{
+    Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 use crate::storage::snapshot::file::SNAPSHOT_VERSION;
 
 /// Timeout for every step, long enough for a machine under load.
@@ -62,6 +64,14 @@ impl OnDiskStateMachine for Slow {
         from.read_exact(&mut index)?;
         self.index = u64::from_be_bytes(index);
         Ok(())
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

@@ -117,7 +117,7 @@ pub(crate) fn restore_into(from: &Path, restore: &Restore) -> Result<Restored, O
     let (data_dir, identity) = (&restore.data_dir, new_identity(&head, restore)?);
     let directory =
         DataDir::create(data_dir, identity).map_err(|error| of_start(data_dir, error))?;
-    schema_file::write(&directory.files, &head.schema)
+    schema_file::restore(&directory.files, &head.schema)
         .map_err(|error| of_start(data_dir, error))?;
     hold::set(&directory.files, true).map_err(|source| OfflineError::io(data_dir, source))?;
     let leftover = restore_snapshot(&mut reader, &directory.snapshots_path(), restore)?;

@@ -9,10 +9,13 @@ use sha2::{Digest as _, Sha256};
 use crate::schema::change::{SchemaChange, Subject};
 use crate::schema::compare::{Effect, compare};
 use crate::schema::layout::{Kind, Layout};
-use crate::schema::{payload, text, trace, value};
+use crate::schema::{ordered, payload, text, trace, value};
 
 /// Maximum number of differences in one error, which must fit into a gRPC status.
 const NAMED_MAX: usize = 5;
+
+/// Line of a description whose names are binding.
+const BINDING_NAMES: &str = "names binding";
 
 /// Description of the commands, replies and state of one build. It is stored as it is displayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,14 +23,15 @@ pub struct Schema {
     pub(super) version: u32,
     pub(super) accepted: BTreeSet<String>,
     pub(super) layouts: BTreeMap<(u32, Subject), Layout>,
+    /// Whether a reader must have the same names. Releases up to 0.1.4 accepted others, so their
+    /// snapshots and backups may have names that the service has long given up.
+    pub(super) binds_names: bool,
 }
 
 /// Differences with which no data is read wrong.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Comparison {
-    /// Fields and variants that have another name, without an alias.
-    pub renamed: Vec<String>,
     /// Changes after which some values fail to decode, such as a removed last variant.
     pub narrowed: Vec<SchemaChange>,
 }
@@ -47,12 +51,16 @@ pub struct Unchecked {
 }
 
 impl Schema {
+    pub(super) fn new(version: u32, layouts: BTreeMap<(u32, Subject), Layout>) -> Schema {
+        Schema { version, accepted: BTreeSet::new(), layouts, binds_names: false }
+    }
+
     /// Reads a description; `None` if the text is none. Skips lines of later releases.
     #[must_use]
     pub fn parse(text: &[u8]) -> Option<Schema> {
         let mut lines = str::from_utf8(text).ok()?.lines().peekable();
         let version = lines.next()?.strip_prefix("version ")?.parse().ok()?;
-        let mut schema = Schema { version, accepted: BTreeSet::new(), layouts: BTreeMap::new() };
+        let mut schema = Schema::new(version, BTreeMap::new());
         while let Some(line) = lines.next() {
             let (word, rest) = line.split_once(' ').unwrap_or_default();
             let subjects = [Subject::Command, Subject::Reply, Subject::State];
@@ -61,6 +69,8 @@ impl Schema {
                 schema.layouts.insert((rest.parse().ok()?, subject), text::read(body)?);
             } else if word == "accepted" {
                 schema.accepted.insert(rest.to_owned());
+            } else if line == BINDING_NAMES {
+                schema.binds_names = true;
             }
         }
         Some(schema)
@@ -69,8 +79,15 @@ impl Schema {
     /// Describes a client that reads replies as `R`; see [`Schema::check_replies`].
     #[must_use]
     pub fn of_replies<'de, R: Deserialize<'de>>() -> Schema {
-        let layouts = BTreeMap::from([((0, Subject::Reply), trace::layout_of::<R>())]);
-        Schema { version: 0, accepted: BTreeSet::new(), layouts }
+        Schema::new(0, BTreeMap::from([((0, Subject::Reply), trace::layout_of::<R>())]))
+    }
+
+    /// Makes [`Schema::reads`] refuse a build that has another name for a field or variant of this
+    /// description.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_binding_names(self) -> Schema {
+        Schema { binds_names: true, ..self }
     }
 
     /// Returns the description of this build's data. It lacks the accepted changes, which would
@@ -145,9 +162,11 @@ impl Schema {
                 continue;
             }
             let mut misread = Vec::new();
+            let mut renamed = Vec::new();
             for (effect, what) in compare(old, new, &subject.to_string()) {
                 match effect {
-                    Effect::Renamed => comparison.renamed.push(what),
+                    Effect::Renamed if written.binds_names => renamed.push(what),
+                    Effect::Renamed => {}
                     Effect::Narrowed => {
                         comparison.narrowed.push(SchemaChange::new(subject, version, what));
                     }
@@ -155,15 +174,8 @@ impl Schema {
                     Effect::Regrouped | Effect::Misread => misread.push(what),
                 }
             }
-            if !misread.is_empty() {
-                let more = if misread.len() > NAMED_MAX { "; and more" } else { "" };
-                misread.truncate(NAMED_MAX);
-                let change = SchemaChange::new(subject, version, misread.join("; ") + more);
-                let remedy = format!(
-                    "{}. Only if no data is affected, add \"{digest}\" to ACCEPTED_CHANGES",
-                    change.remedy
-                );
-                return Err(SchemaChange { remedy, digest: Some(digest), ..change });
+            if !misread.is_empty() || !renamed.is_empty() {
+                return Err(refusal(subject, version, misread, renamed, digest));
             }
         }
         Ok(comparison)
@@ -171,7 +183,8 @@ impl Schema {
 
     /// Checks that this client reads no reply of a service wrong.
     pub fn check_replies(&self, service: &Schema) -> Result<(), SchemaChange> {
-        let service = service.of_data();
+        // A client may declare the types for itself, with names of its own.
+        let service = Schema { binds_names: false, ..service.of_data() };
         let remedy = "Use the members' type of reply".to_owned();
         self.reads(&service).map(drop).map_err(|it| SchemaChange { remedy, digest: None, ..it })
     }
@@ -197,6 +210,12 @@ impl Schema {
         self.layouts.get(&(version, Subject::Command))
     }
 
+    /// Returns bytes that are equal for equal commands; `None` if this one is not described.
+    pub(crate) fn ordered(&self, version: u32, payload: &[u8]) -> Option<Vec<u8>> {
+        let layout = self.commands(version).filter(|it| it.nodes[0].kind != Kind::Unchecked)?;
+        ordered::ordered(layout, payload)
+    }
+
     /// Returns `true` if this build certainly has no command for a payload.
     #[must_use]
     pub fn rejects(&self, version: u32, payload: &[u8]) -> bool {
@@ -218,6 +237,9 @@ impl Schema {
 impl fmt::Display for Schema {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "version {}", self.version)?;
+        if self.binds_names {
+            writeln!(f, "{BINDING_NAMES}")?;
+        }
         for digest in &self.accepted {
             writeln!(f, "accepted {}", digest.escape_default())?;
         }
@@ -227,6 +249,31 @@ impl fmt::Display for Schema {
         }
         Ok(())
     }
+}
+
+/// Returns the error for the differences between two layouts, with their remedies.
+fn refusal(
+    subject: Subject,
+    version: u32,
+    misread: Vec<String>,
+    renamed: Vec<String>,
+    digest: String,
+) -> SchemaChange {
+    let alias = match renamed.is_empty() {
+        true => "",
+        false => "If the meaning is the same, keep the old name with #[serde(alias)]. Otherwise: ",
+    };
+
+    let mut all = [misread, renamed].concat();
+    let more = if all.len() > NAMED_MAX { "; and more" } else { "" };
+    all.truncate(NAMED_MAX);
+
+    let change = SchemaChange::new(subject, version, all.join("; ") + more);
+    let remedy = format!(
+        "{alias}{}. Only if no data is affected, add \"{digest}\" to ACCEPTED_CHANGES",
+        change.remedy
+    );
+    SchemaChange { remedy, digest: Some(digest), ..change }
 }
 
 /// Names a pair of layouts, in either order.

@@ -122,7 +122,7 @@ impl Types {
             }
         }
         let accepted = self.accepted.iter().map(|digest| (*digest).to_owned()).collect();
-        let mut schema = Schema { version, accepted, layouts };
+        let mut schema = Schema { accepted, ..Schema::new(version, layouts) };
         for key in schema.layouts.keys().copied().collect::<Vec<_>>() {
             if schema.to_string().len() <= BYTES_MAX {
                 break;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use raft_core::testing::TypedCluster;
 use raft_core::{Context, ReadLevel, StateMachine};
+use raft_core_client::request::KeyedRequest;
 use raft_core_client::{Client, ClientConfig, Command, CommandError, Packer, ProposeError, codec};
 use raft_core_discovery::Discovery;
 use raft_core_rpc::propose::{Propose, propose, propose_batch};
@@ -88,7 +89,7 @@ impl Caller {
         Caller(Box::new(move |operation| {
             let (way, session, packer) = (way.clone(), session.clone(), packer.clone());
             Box::pin(async move {
-                let key = operation.number.to_string().as_str().into();
+                let key = KeyedRequest::new(&operation.number.to_string(), "");
                 let command = encode(std::slice::from_ref(&operation));
                 let applied = match kind {
                     Kind::Plain => propose(&way, command, timeout).await,

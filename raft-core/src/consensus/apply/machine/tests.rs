@@ -6,7 +6,9 @@ use futures_util::FutureExt as _;
 
 use super::*;
 use crate::consensus::apply::attached::Attached;
-use crate::state_machine::{Entry, MachineError, RecordChanges, Records, SnapshotWriter};
+use crate::state_machine::{
+    Declaration, Entry, MachineError, RecordChanges, Records, SnapshotWriter,
+};
 
 /// A machine without a state. The jobs of these tests call none of its methods.
 struct Idle {
@@ -29,6 +31,14 @@ impl OnDiskStateMachine for Idle {
 
     fn restore(&mut self, _: &mut dyn Read, _: &Records) -> Result<(), MachineError> {
         unreachable!()
+    }
+
+    fn holds_data(&self) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    fn declaration(&self) -> Option<Declaration> {
+        None
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

@@ -1,6 +1,7 @@
 //! Decides whether a command belongs to the table of sessions or to that of keys.
 
 use raft_core_types::position::Position;
+use raft_core_types::request::KeyedRequest;
 use telegraph_proto::raft as proto;
 
 use crate::consensus::apply::sessions::{SessionDecision, SessionStamp, Sessions};
@@ -21,9 +22,9 @@ impl Sessions {
         self.keys.iter_mut().for_each(|keys| keys.add_outage(length_ms));
     }
 
-    /// Compares the request of a repeated key with the first one, if both have a hash.
+    /// Compares the request of a repeated key with the first one, if their hashes allow that.
     pub(crate) fn is_same_request(&self, stamp: SessionStamp, hash: Option<u64>) -> Option<bool> {
-        Some(hash? == self.keys.as_ref()?.request_of(&stamp.client)?)
+        KeyedRequest::compare_hashes(self.keys.as_ref()?.request_of(&stamp.client)?, hash?)
     }
 
     /// Decides about a command that concerns the table of keys. Returns `None` for all others, and

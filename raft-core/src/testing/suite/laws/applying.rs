@@ -46,7 +46,7 @@ pub(super) fn no_panic(bench: &mut Bench<'_>) -> Result<(), String> {
 /// Ignores errors of `apply`, which other laws cover.
 pub(super) fn types(bench: &mut Bench<'_>) -> Result<(), String> {
     let mut subject = bench.fresh()?;
-    subject.machine()?.types().as_ref().map_or(Ok(()), check_storable)?;
+    subject.machine()?.declaration().map_or(Ok(()), |it| check_storable(it.types()))?;
     let _ = bench.batches.iter().try_for_each(|batch| subject.apply(batch).map(drop));
     let flaw = subject.machine()?.typed_support().and_then(|typed| typed.flaw.get().cloned());
     flaw.map_or(Ok(()), Err)

@@ -4,11 +4,17 @@
 use std::fs;
 use std::path::Path;
 
-use telegraph_service::testing::{shown, text};
+use raft_core::error::StartError;
+use raft_core::membership::Member;
+use raft_core::offline::restore::{Restore, restore};
+use raft_core::{Context, Node, StateMachine};
+use serde::{Deserialize, Serialize};
+use telegraph_service::testing::{PATIENCE, free_address, shown, text};
 use tempfile::TempDir;
+use tokio::runtime::Runtime;
 
 use crate::site::programs::Programs::{self, New};
-use crate::stored::records::check_with_releases;
+use crate::stored::records::{Records, check_with_releases};
 use crate::stored::retries::check_restore;
 
 #[test]
@@ -24,6 +30,57 @@ fn an_import_is_restored_and_a_recorded_replay_passes() {
         run(New, "replay", &replay);
         assert_eq!(fs::read_to_string(&replay).unwrap(), recorded);
     });
+}
+
+/// The commit of 0.1.4.
+const LAST_TO_ACCEPT_RENAMES: &str = "3a017b9";
+
+/// The state of the import, whose field was called `holders`. Each number is another build.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Renamed<const BUILD: u8> {
+    buyers: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Reply {
+    Place(usize),
+}
+
+impl<const BUILD: u8> StateMachine for Renamed<BUILD> {
+    type Command = ();
+    type Reply = Reply;
+
+    fn apply(&mut self, (): (), _: &Context) -> Reply {
+        Reply::Place(0)
+    }
+}
+
+/// Restores the import, unless that is done, and returns its names.
+async fn buyers<const BUILD: u8>(root: &Path) -> Result<Vec<String>, StartError> {
+    let address = free_address();
+    let data_dir = root.join("data");
+    let members = vec![Member::new(1, address.to_string())];
+    let builder = Node::builder(1).data_dir(&data_dir).members(members.clone()).listen(address);
+    if !data_dir.exists() {
+        let wanted = Restore { data_dir, node_id: 1, members, attempt: 0 };
+        restore(&root.join("import.backup"), &wanted).unwrap();
+    }
+
+    let node = Box::pin(builder.allow_plaintext().start::<Renamed<BUILD>>()).await?;
+    let buyers = node.read(PATIENCE, |state| state.buyers.clone()).await.unwrap().value;
+    node.shutdown().await.unwrap();
+    Ok(buyers)
+}
+
+#[test]
+fn only_the_backups_and_snapshots_of_releases_that_accepted_renames_open_under_other_names() {
+    let runtime = Runtime::new().unwrap();
+    let present = runtime.block_on(buyers::<1>(write(New).path()));
+    assert!(matches!(present, Err(StartError::Schema(_))), "{present:?}");
+
+    let root = Records::of(LAST_TO_ACCEPT_RENAMES).unpack("library");
+    assert_eq!(runtime.block_on(buyers::<1>(root.path())).unwrap(), ["alice", "bob"]);
+    assert_eq!(runtime.block_on(buyers::<2>(root.path())).unwrap(), ["alice", "bob"]);
 }
 
 pub(super) fn write(programs: Programs) -> TempDir {

@@ -14,6 +14,10 @@ use tempfile::TempDir;
 pub(super) struct Records(pub(super) PathBuf);
 
 impl Records {
+    pub(super) fn of(commit: &str) -> Records {
+        Records(Path::new(env!("CARGO_MANIFEST_DIR")).join("releases").join(commit).join("stored"))
+    }
+
     pub(super) fn release(&self) -> &str {
         self.0.parent().unwrap().file_name().unwrap().to_str().unwrap()
     }
@@ -77,7 +81,7 @@ pub(super) fn for_each_release(mut test: impl FnMut(&Records)) {
     static OCCUPIED: Once = Once::new();
     let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("releases");
     let order = fs::read_to_string(releases.join("order.txt")).unwrap();
-    let mut all = Vec::from_iter(order.lines().map(|it| Records(releases.join(it).join("stored"))));
+    let mut all = Vec::from_iter(order.lines().map(Records::of));
     let folders = fs::read_dir(&releases).unwrap().flatten().filter(|it| it.path().is_dir());
     assert_eq!(all.len(), folders.count(), "order.txt must list every recorded release");
     assert!(all.len() >= 7, "the records of a release are missing");
