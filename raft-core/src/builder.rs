@@ -162,18 +162,11 @@ impl NodeBuilder {
         self
     }
 
-    /// Proposes no wake-ups, so that the copy of a backup keeps its state while it is inspected.
+    /// Proposes no wake-ups and sorts no tables, so that the copy of a backup keeps its state while it
+    /// is inspected.
     #[doc(hidden)]
     pub fn no_timers(mut self) -> NodeBuilder {
         self.options.no_timers = true;
-        self
-    }
-
-    /// Lets the terms of a new cluster begin at the Unix time in milliseconds, as those of a
-    /// restored one do, so that it shares no position with an earlier installation
-    /// ([`Node::is_foreign_position`]). Give it to all founders.
-    pub fn terms_from_clock(mut self, from_clock: bool) -> NodeBuilder {
-        self.options.terms_from_clock = from_clock;
         self
     }
 

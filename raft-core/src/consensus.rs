@@ -37,6 +37,7 @@ pub(crate) mod fuzzing;
 pub(crate) mod guards;
 mod health;
 pub(crate) mod in_flight;
+pub(crate) mod lax_tables;
 mod leader_contact;
 pub(crate) mod log;
 pub(crate) mod log_clock;

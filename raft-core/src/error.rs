@@ -168,6 +168,13 @@ pub enum ReadError {
         /// started.
         age: Option<Duration>,
     },
+    /// The position of [`ReadLevel::AtLeast`](crate::ReadLevel::AtLeast) belongs to another history
+    /// than this cluster's, so no member will ever have its write.
+    #[error(
+        "{0} is a position that a restore has lost, or one of an earlier installation; read \
+         without it, and use the position of that answer"
+    )]
+    LostPosition(Position),
     /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] StopReason),

@@ -18,6 +18,7 @@
 //! DATA/addresses   last known addresses of the cluster (`formation/joiner.rs`), if it was searched
 //! DATA/schema      the types of a typed service (`schema_file.rs`)
 //! DATA/restore-hold  exists while a restored cluster waits for its voters (`hold.rs`)
+//! DATA/strict-refused  why this build has not switched the tables (`consensus/lax_tables.rs`)
 //! DATA/log/        the write-ahead log
 //! DATA/snapshots/  snapshots, complete and partly received
 //! DATA/feed-replies/  replies of a typed service, for subscribers (`storage/replies.rs`)

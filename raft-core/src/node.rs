@@ -93,8 +93,7 @@ use crate::types::status::Status;
 ///   [`Node::try_propose_once`], [`Node::open_session`], [`Node::open_session_as`],
 ///   [`Node::resume_session`], [`Node::set_key_limits`], [`Node::key_limits`],
 ///   [`Node::position_of_forgotten_reply`]
-/// - **Read:** [`Node::wait_for_read`], [`Node::query`], [`Node::applied`],
-///   [`Node::is_foreign_position`]
+/// - **Read:** [`Node::wait_for_read`], [`Node::query`], [`Node::applied`]
 /// - **Follow applied commands:** [`Node::subscribe`], [`Node::command_at`]
 /// - **Change the membership:** [`Node::add_learner`], [`Node::promote`], [`Node::replace`],
 ///   [`Node::remove`], [`Node::quorum_after`]

@@ -158,7 +158,7 @@ impl Reads {
         }
 
         match level {
-            ReadLevel::AtLeast(position) => self.wait_applied(position, deadline).await,
+            ReadLevel::AtLeast(position) => self.at_least(position, deadline).await,
             ReadLevel::Stale { max_age } => self.stale(max_age, deadline).await,
             _ => self.linearizable(deadline).await,
         }
@@ -229,6 +229,15 @@ impl Reads {
     async fn ask_there(&self) -> Option<RoundResult<Position>> {
         let RoundResult { answer, begun } = self.remote.join().await?;
         Some(RoundResult { answer: answer?, begun })
+    }
+
+    async fn at_least(&self, wanted: Position, deadline: Instant) -> Result<Position, ReadError> {
+        // A later term passes a lost position too. Its gap is known from then on.
+        let applied = self.wait_applied(wanted, deadline).await?;
+        if applied.index < wanted.index || self.engine.is_in_term_gap(wanted) {
+            return Err(ReadError::LostPosition(wanted));
+        }
+        Ok(applied)
     }
 
     async fn stale(&self, max_age: Duration, deadline: Instant) -> Result<Position, ReadError> {

@@ -49,6 +49,7 @@ use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use crate::consensus::Engine;
+use crate::consensus::lax_tables::LaxTables;
 use crate::error::{CallerRejected, RejectionReason};
 use crate::formation::membership_controller::MembershipController;
 use crate::formation::state::FormationState;
@@ -87,6 +88,7 @@ pub(crate) struct Service {
     pub(crate) members: MemberClient,
     /// Proposes commands on this node.
     pub(crate) proposer: Arc<Proposer>,
+    pub(crate) lax_tables: LaxTables,
     /// Confirms read indexes.
     pub(crate) reads: Reads,
     /// Answers queries; `None` if the state machine has none.

@@ -14,7 +14,6 @@ use crate::machine::RedbMachine;
 use crate::reader::Reader;
 use crate::reads::{Reads, TableReadError};
 use crate::store::Store;
-use crate::strict::warn_unless_strict;
 use crate::types::checked_schema;
 
 /// Handle of a running member, with typed commands, replies and tables. Cheap to clone. The node
@@ -44,8 +43,6 @@ impl<M: RedbMachine> Store<M> {
             self.directory.get_or_insert_with(|| config.data_dir.clone());
         });
         let node = Box::pin(builder.start_on_disk(self)).await?;
-        // If the file is closed, the node has stopped and reports why.
-        let _ = reader.with_file(warn_unless_strict);
         Ok(RedbNode::attach(node, reader))
     }
 }

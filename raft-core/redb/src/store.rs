@@ -35,6 +35,7 @@ use crate::layout::cause;
 use crate::machine::{RedbMachine, RedbQueries};
 use crate::reader::Reader;
 use crate::stored::Stored;
+use crate::strict::has_room_for_copy;
 use crate::transaction::unbound;
 use crate::types::{checked_schema, decode_state, image_checksum, types_of};
 use crate::verification::empty_sum;
@@ -145,9 +146,20 @@ impl<M: RedbMachine> Store<M> {
         self.support.get_or_init(|| {
             let mut support = TypedSupport::new::<Self>(M::VERSION, true);
             (support.has_strict_mode, support.image_checksum) = (true, image_checksum::<M>);
+            support.has_room_to_sort = Some(Box::new(self.room_to_sort()));
             support.queries = self.queries.as_ref().map(|it| (it.answer)(self.reader()));
             support.into()
         })
+    }
+
+    fn room_to_sort(&self) -> impl Fn(u64) -> bool + Send + Sync + use<M> {
+        let disk = self.disk();
+        let file = self.path(FILE_NAME).unwrap_or_default();
+        move |spare_bytes| {
+            // Keys that are compared as bytes stay where they are.
+            let is_sorted = row_types::<M>().is_ok_and(|it| it.iter().all(|of| of.compare.is_none()));
+            is_sorted || has_room_for_copy(&*disk, &file, spare_bytes)
+        }
     }
 
     fn show_mode(&self, view: &View) {

@@ -1,9 +1,12 @@
 //! Switches existing tables to strict mode, by copying those whose keys then sort differently.
 
+use std::path::Path;
+
 use raft_core::error::MachineError;
+use raft_core_disk::Disk;
 
 use crate::binding::RowType;
-use crate::file::{File, View};
+use crate::file::View;
 use crate::journal::Slot;
 use crate::layout::End;
 use crate::transaction::{Scan, Transaction};
@@ -54,16 +57,9 @@ fn copy(open: &Transaction, of: &RowType, old: u32, new: u32) -> Result<bool, Ma
     Ok(open.len(to)? == open.len(from)?)
 }
 
-/// Tells the operator of a cluster that began without strict mode which keys are affected.
-pub(crate) fn warn_unless_strict(file: &File) -> Result<(), MachineError> {
-    let View { transaction, head } = file.read()?;
-    if !transaction.is_strict() && head.position.index > 0 {
-        let affected = file.row_types.iter().filter(|of| of.compare.is_some());
-        tracing::warn!(
-            keys = ?Vec::from_iter(affected.map(|of| of.key_name)),
-            "the tables are not in strict mode, so these keys sort by their serialized form and \
-             not by their `Ord`; call `Node::enable_strict_mode` once all members are upgraded"
-        );
-    }
-    Ok(())
+/// Returns whether a disk can take a copy of a file, and still has `spare_bytes` then.
+pub(crate) fn has_room_for_copy(disk: &dyn Disk, file: &Path, spare_bytes: u64) -> bool {
+    let Ok(bytes) = disk.open(file).and_then(|file| file.length()) else { return false };
+    let space = file.parent().and_then(|directory| disk.space(directory).ok());
+    space.is_none_or(|space| space.free_bytes >= bytes.saturating_add(spare_bytes))
 }

@@ -15,6 +15,7 @@ mod tables {
     mod both;
     mod buffer;
     mod changed_apply;
+    mod changed_setting;
     mod divergence;
     mod feed;
     mod formats;
@@ -24,6 +25,7 @@ mod tables {
     mod kept_stores;
     mod keys;
     mod leases;
+    mod lost_positions;
     mod low_disk;
     mod member;
     mod office;

@@ -7,11 +7,11 @@ use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use raft_core::command::{KeyedAnswer, KeyedRequest};
-use raft_core::error::{CommandError, ProposeError};
+use raft_core::error::{CommandError, ProposeError, ReadError};
 use raft_core::membership::NodeId;
 use raft_core::offline::restore::{Restore, restore};
 use raft_core::testing::{Cluster, Crash, LogKind, Random, SimDisk, TypedCluster, WallClock as _};
-use raft_core::{Context, Position, StateMachine, TypedNode};
+use raft_core::{Context, Position, ReadLevel, StateMachine, TypedNode};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, advance, sleep, timeout};
 
@@ -92,7 +92,7 @@ pub(crate) async fn live(report: &mut Report, bug: Option<Bug>) {
         service.sell().await;
         service.cluster.agree().await;
         service.check_feed().await;
-        service.check_positions();
+        service.check_positions().await;
         *report.happened.entry("repeated request".into()).or_default() +=
             service.check_keys().await;
         let holders = service.cluster.agree_on_state(|seats| seats.0.clone()).await;
@@ -296,14 +296,17 @@ impl Service {
         }
     }
 
-    fn check_positions(&self) {
+    async fn check_positions(&self) {
         for node in MEMBERS.map(|id| self.cluster.node(id)) {
+            let is_lost = async |position| {
+                let read = node.wait_for_read(ReadLevel::AtLeast(position), Duration::ZERO).await;
+                matches!(read, Err(ReadError::LostPosition(_)))
+            };
             for sale in &self.sales {
-                assert!(!node.is_foreign_position(sale.position), "an own position is refused");
+                assert!(!is_lost(sale.position).await, "an own position is refused");
             }
             for &position in &self.foreign {
-                let is_refused = node.is_foreign_position(position);
-                assert!(is_refused, "a position of another history passes: {position}");
+                assert!(is_lost(position).await, "a position of another history passes: {position}");
             }
         }
     }

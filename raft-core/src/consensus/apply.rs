@@ -92,7 +92,7 @@ pub(crate) struct Applier {
     progress: Arc<Progress>,
     fatal_error: FatalError,
     observer: Observer,
-    /// Present during the replay at the start, if another build has given the stored replies.
+    /// Present during the replay at the start.
     pub(crate) check: Option<ReplayCheck>,
     /// Whether the machine still holds the state of a lost data directory (`kept_store.rs`).
     pub(crate) needs_reset: bool,
@@ -200,15 +200,6 @@ impl Applier {
         }
     }
 
-    async fn check_replay(&mut self, entries: &[Entry], replies: &[Bytes]) -> io::Result<()> {
-        let Some(mut check) = self.check.take() else { return Ok(()) };
-        let replies = ReplayCheck::replies_of(entries, replies);
-        let compared = blocking(move || Ok(check.compare(replies).map(|()| check))).await?;
-        let compared = compared.inspect_err(|it| self.fatal_error.record(Arc::new(it.clone())));
-        self.check = Some(compared.map_err(io::Error::other)?);
-        Ok(())
-    }
-
     async fn apply_batch(&mut self, batch: Batch) -> io::Result<()> {
         let Batch { decided, responders, bytes, membership } = batch;
         if responders.is_empty() {
@@ -226,11 +217,12 @@ impl Applier {
         // The checksum of the commands is one of the records that the transaction stores.
         let mut sums = self.sum_commands(&decided.entries);
         let transaction = self.transaction(decided, membership, last);
-        let Committed { mut decided, sessions, skipped, replies, states } =
+        let Committed { mut decided, sessions, skipped, replies, states, check } =
             self.commit(transaction, responders.len()).await?;
 
         // A changed reply must stop the node before anybody sees it.
-        self.check_replay(&decided.entries, &replies).await?;
+        let check = check.inspect_err(|it| self.fatal_error.record(Arc::new(it.clone())));
+        self.check = check.map_err(io::Error::other)?;
 
         // A repetition may ask for a reply of this same batch.
         self.keep_replies(&decided.entries, &replies);
@@ -289,6 +281,7 @@ impl Applier {
             last: position(last),
             is_typed: self.machine.typed.is_some(),
             progress: Arc::clone(&self.progress),
+            check: self.check.take(),
         }
     }
 

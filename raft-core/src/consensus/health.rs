@@ -87,7 +87,7 @@ impl Engine {
     }
 
     pub(crate) fn is_in_term_gap(&self, position: Position) -> bool {
-        self.progress.term_gaps.borrow().contain(position)
+        self.progress.is_in_term_gap(position)
     }
 
     /// Returns the highest version among the applied commands.

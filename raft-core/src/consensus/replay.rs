@@ -55,7 +55,7 @@ impl Replay {
             Replay { machine, store: ReplyStore::open(parts), check }
         });
         let replay = replay.await;
-        if replay.check.as_ref().is_some_and(|it| !it.earlier.are_all_by(it.build, 0)) {
+        if replay.check.as_ref().is_some_and(|check| needs_trial(check, 0)) {
             replay.machine.run(|machine| machine.begin_trial()).await.map_err(stopped)??;
         }
         Ok(replay)
@@ -77,9 +77,7 @@ impl Replay {
         if let Some(check) = self.check {
             let from = applied.map_or(0, |applied| applied.index + 1);
 
-            // Nothing can be refused then. A store of the application's own is spared the mark,
-            // which would cost it a rebuild after a kill.
-            if check.typed.is_own_store && check.earlier.are_all_by(check.build, from) {
+            if !needs_trial(&check, from) {
                 self.machine.run(|machine| machine.pass_trial()).await.map_err(stopped)??;
             }
 
@@ -98,6 +96,12 @@ impl Replay {
         }
         Ok(())
     }
+}
+
+/// Returns whether all writes of a replay from an index on must be provisional. A store of the
+/// application's own pays for that with a rebuild after a kill, so only another build asks it to.
+fn needs_trial(check: &ReplayCheck, from: u64) -> bool {
+    !check.typed.is_own_store || !check.earlier.are_all_by(check.build, from)
 }
 
 /// Returns the last entry of the log that has a stored reply, and marks it as committed. Only a
@@ -125,9 +129,7 @@ async fn apply(
     check: ReplayCheck,
 ) -> io::Result<()> {
     let end = check.last.index + 1;
-    if !check.earlier.are_all_by(check.build, from) {
-        applier.check = Some(check);
-    }
+    applier.check = Some(check);
 
     let mut next = from;
     while next < end {

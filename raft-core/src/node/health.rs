@@ -1,6 +1,5 @@
 //! The few figures that a frequent health check needs.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use raft_core_types::schema::Schema;
@@ -100,8 +99,6 @@ impl Node {
         let (observer, sync) = (&self.running.observer, self.running.log.stats().sync);
         let (syncs, seconds) = sync.map_or((0, 0.0), |it| (it.count(), it.sum()));
         let engine = &self.running.engine;
-        let tables = self.running.machine.typed.as_ref().filter(|typed| typed.has_strict_mode);
-        let is_lax = tables.is_some_and(|typed| !typed.is_strict.load(Ordering::Relaxed));
         StorageHealth {
             is_slow: observer.metrics.disk_slow.get() == 1,
             is_low: observer.low_disk.is_low(),
@@ -110,7 +107,7 @@ impl Node {
             is_fenced: self.is_fenced(),
             has_lost_entries: engine.has_lost_entries(),
             has_unreadable_snapshot: observer.metrics.snapshot_unreadable.get() == 1,
-            lacks_strict_mode: is_lax && !engine.has_no_history(),
+            lacks_strict_mode: self.running.lax_tables.exist(),
             lacks_room_for_keys: self
                 .log_time()
                 .is_some_and(|time| time.now_unix_ms < engine.keys_full_until()),

@@ -14,8 +14,8 @@ pub fn checksum() -> u32 {
         read().unwrap_or_else(|error| {
             tracing::warn!(
                 %error,
-                "cannot read this program's own file, so neither a changed `apply` nor differing \
-                 replies of replicas will be noticed; make the file readable"
+                "cannot read this program's own file, so differing replies of replicas will not \
+                 be noticed; make the file readable"
             );
             0
         })

@@ -23,7 +23,8 @@ impl Node {
     /// least that recent. Works on every member.
     ///
     /// Fails if this takes longer than `timeout`. If the leader is lost or does not answer
-    /// meanwhile, the request is retried.
+    /// meanwhile, the request is retried. Also fails if the level names a position that is
+    /// [lost](ReadError::LostPosition).
     ///
     /// # Examples
     /// ```no_run
@@ -85,7 +86,10 @@ impl Node {
         let (query, deadline) = (query.into(), deadline(timeout));
         let runner = self.running.queries.as_ref().ok_or(QueryError::Unsupported)?;
         let reached = self.wait_for_read(level, timeout).await;
-        reached.map_err(|error| QueryError::Unavailable(error.to_string()))?;
+        reached.map_err(|error| match error {
+            ReadError::LostPosition(_) => QueryError::Failed(error.to_string()),
+            _ => QueryError::Unavailable(error.to_string()),
+        })?;
         runner.answer_one(query, deadline).await
     }
 
@@ -111,15 +115,6 @@ impl Node {
     pub async fn command_at(&self, at: Position, timeout: Duration) -> Option<AppliedCommand> {
         self.wait_for_read(ReadLevel::AtLeast(at), timeout).await.ok()?;
         self.running.engine.changes().command_at(at).await
-    }
-
-    /// Returns `true` if a position up to [`Node::applied`] is known to belong to another history:
-    /// a restore has lost it, or an earlier installation gave it out before this one was formed
-    /// with [`terms_from_clock`](crate::NodeBuilder::terms_from_clock). `ReadLevel::AtLeast` does
-    /// not check this. Restores by releases before 0.1.2 may be unknown.
-    #[must_use]
-    pub fn is_foreign_position(&self, position: Position) -> bool {
-        self.running.engine.is_in_term_gap(position)
     }
 
     /// Returns the thread of the state machine, on which long reads run.

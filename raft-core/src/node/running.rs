@@ -12,6 +12,7 @@ use tracing::Span;
 
 use crate::config::Config;
 use crate::consensus::Engine;
+use crate::consensus::lax_tables::LaxTables;
 use crate::consensus::apply::machine::Machine;
 use crate::formation::state::FormationState;
 use crate::identity::signing_key::SigningKey;
@@ -54,6 +55,7 @@ pub(crate) struct Running {
     pub(crate) signing_key: SigningKey,
     /// Files of the data directory.
     pub(crate) files: DataFiles,
+    pub(crate) lax_tables: LaxTables,
     /// Log, for its metrics.
     pub(crate) log: Arc<dyn LogStore>,
     /// Metrics and events.

@@ -17,6 +17,7 @@ use crate::consensus::apply::history::History;
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::other_builds::OwnBuild;
 use crate::consensus::guards::Guards;
+use crate::consensus::lax_tables::LaxTables;
 use crate::consensus::log_clock::LogClock;
 use crate::consensus::{Engine, EngineParts};
 use crate::error::StartError;
@@ -28,7 +29,7 @@ use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
 use crate::node::environment::Environment;
 use crate::node::leading::task::Leading;
-use crate::node::leading::{new_cluster, wake_up};
+use crate::node::leading::{new_cluster, old_tables, wake_up};
 use crate::node::own_address::try_own_address;
 use crate::node::parts::NodeParts;
 use crate::node::running::Running;
@@ -133,6 +134,10 @@ pub(crate) async fn start(
         running.leading.tasks.spawn(wake_up::run(running.leading.clone(), wake_ups));
     }
     start_founding(&running);
+    if has_timers && running.forward.proposer.has_strict_mode() {
+        let Running { leading, members, lax_tables, .. } = &running;
+        leading.tasks.spawn(old_tables::run(leading.clone(), members.clone(), lax_tables.clone()));
+    }
     Ok(running)
 }
 
@@ -284,7 +289,7 @@ impl Starting {
     }
 }
 
-/// Starts the tasks that write the first entries of a new cluster.
+/// Starts the tasks that give a cluster the present rules, and a new one strict mode.
 fn start_founding(running: &Running) {
     let Running { leading, members, forward, .. } = running;
     leading.tasks.spawn(Arc::clone(&forward.proposer.founding).run());
@@ -353,10 +358,13 @@ fn open(
         Proposer::start(config, &parts.options, engine.clone(), members, &parts.machine, tasks);
     let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
     let assembly = formation::assembling(&parts);
+    let files = &storage.directory.files;
+    let lax_tables = LaxTables::new(engine.clone(), parts.machine.typed.clone(), files);
     let service = Service {
         engine: engine.clone(),
         members: members.clone(),
         proposer: Arc::clone(&proposer),
+        lax_tables: lax_tables.clone(),
         reads: reads.clone(),
         queries: parts.queries.clone(),
         tasks: tasks.clone(),
@@ -411,6 +419,7 @@ fn open(
         queries: parts.queries,
         signing_key: storage.signing_key,
         files,
+        lax_tables,
         log: storage.log,
         observer,
         formation_state: parts.formation_state,

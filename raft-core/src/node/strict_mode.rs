@@ -16,6 +16,9 @@ impl Node {
     /// position from which it holds at the latest. Keys then sort by their `Ord`, and a command
     /// fails if a row would be read back as another value. New clusters begin in strict mode.
     ///
+    /// In an older cluster, the leader makes one attempt for each build by itself. Call this to try
+    /// again after a refusal, or if the members run different builds.
+    ///
     /// Call it on any member. Every member must answer, learners included. Commands wait while the
     /// tables are sorted again. The call cannot be undone.
     pub async fn enable_strict_mode(&self, timeout: Duration) -> Result<Position, StrictModeError> {

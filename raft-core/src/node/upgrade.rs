@@ -11,10 +11,8 @@ use crate::types::upgrade::UpgradeError;
 
 impl Node {
     /// Switches all members to the [rules of 0.1.2](crate::guide::guarantees#idempotency-keys) for
-    /// idempotency keys. Only a cluster that began with an earlier release lacks them; in others,
-    /// the call writes nothing.
-    ///
-    /// Call it on any member. It cannot be undone.
+    /// idempotency keys, unless they have them. A leader of this release does that by itself, so
+    /// the call is needed only to wait for it, or while an older member leads.
     pub async fn finish_upgrade(&self, timeout: Duration) -> Result<(), UpgradeError> {
         let began = Instant::now();
         let deadline = deadline(timeout);

@@ -1,4 +1,5 @@
-//! Gives a new cluster the present rules for idempotency keys, before its first command.
+//! Gives a cluster the present rules for idempotency keys: a new one before its first command, and
+//! an older one before the first command that this release leads.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -67,7 +68,7 @@ impl Founding {
         let mut submitted_in = self.submitted_in.lock().await;
         // Only a leader that has applied an entry of its term knows the whole history.
         let applied_term = engine.applied().borrow().map(|last| last.term);
-        if engine.has_new_rules() || !engine.has_no_history() {
+        if engine.has_new_rules() {
             return self.is_open.store(false, Ordering::Relaxed);
         }
         let is_due = |term: &u64| engine.view().is_leader_of(*term) && term != &*submitted_in;

@@ -172,10 +172,11 @@ impl Subscription {
 
     /// Waits until an unread entry is applied; `None` if the node has stopped.
     async fn reached(&mut self) -> Option<Position> {
-        let (read, is_known) = (self.read.index, self.is_known);
+        let (read, is_known) = (self.read, self.is_known);
         let reached = self.applied.wait_for(|at| match at {
-            // An unverified position is looked up as soon as the log can have it.
-            Some(at) => at.index > read || (!is_known && at.index == read),
+            Some(at) if is_known => at.index > read.index,
+            // An unverified position is looked up as soon as the log has it, or never can.
+            Some(at) => at.index >= read.index || at.term > read.term,
             None => false,
         });
         tokio::select! {

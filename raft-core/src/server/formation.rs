@@ -58,6 +58,7 @@ impl Service {
     /// Creates a hello reply that describes this node.
     async fn hello_reply(&self, to: &AdmittedCaller) -> proto::HelloReply {
         let formation_veto = veto::own(&self.engine).await;
+        let lax_tables = if to.is_member { self.lax_tables.describe().await } else { None };
         let registry = &self.members.registry;
         let applied = *self.engine.applied().borrow();
         let mut reply = proto::HelloReply {
@@ -70,6 +71,7 @@ impl Service {
             can_accept_clock: true,
             rules: RULES,
             has_strict_mode: self.proposer.has_strict_mode(),
+            lax_tables,
             formation_veto,
             fresh: self.engine.is_fresh(),
             leader_node_id: self.engine.leader().unwrap_or_default(),

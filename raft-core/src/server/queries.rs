@@ -174,6 +174,12 @@ impl Answering {
     fn sort(&mut self, (group, reached): Waited) {
         match reached {
             Ok(()) => self.ready.extend(group),
+            // No other member would answer it either.
+            Err(why @ ReadError::LostPosition(_)) => {
+                let failed = || Some(Outcome::Failed(why.to_string()));
+                let answers = group.iter().map(|it| TaggedAnswer { tag: it.tag, result: failed() });
+                self.refused.extend(answers);
+            }
             Err(why) => {
                 self.refused.extend(group.iter().map(|it| not_now(it.tag, why.to_string())))
             }

@@ -111,6 +111,11 @@ impl LowDisk {
         total_bytes == 0 || free_bytes >= needed
     }
 
+    /// Returns the free space below which the disk is low, in bytes.
+    pub(crate) fn mark_bytes(&self) -> u64 {
+        self.mark_bytes.load(Ordering::Relaxed)
+    }
+
     /// Returns the disk space measured last.
     pub(crate) fn space(&self) -> Space {
         Space {

@@ -1,6 +1,6 @@
 //! The reply store: what became of each command of a typed state machine, for subscribers. Neither
 //! the log nor a snapshot has the replies, or says which commands were skipped. It also has the
-//! replies that are too long for a session, and a replay by another build is compared with it.
+//! replies that are too long for a session, and each replay is compared with it.
 //!
 //! # Invariants
 //!

@@ -133,6 +133,7 @@ impl TypedSupport {
             image_checksum: |_| None,
             has_strict_mode: false,
             is_strict: false.into(),
+            has_room_to_sort: None,
             queries: None,
             flaw: OnceLock::new(),
             bad_wake_up: Blockage::default(),

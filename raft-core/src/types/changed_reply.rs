@@ -12,19 +12,12 @@ pub(crate) const POSITION_VARIABLE: &str = "RAFT_ACCEPT_CHANGED_REPLIES";
 /// second one, because 0.1.3 does not start if the first has anything but a position.
 pub(crate) const BUILDS_VARIABLE: &str = "RAFT_ACCEPT_CHANGED_BUILDS";
 
-/// The first command of a replay to which this build
-/// [replies differently](crate::guide::evolution#fixing-a-bug-in-apply) than the one that applied
-/// it.
+/// The first command of a replay that
+/// [gets another reply](crate::guide::evolution#if-a-build-is-refused) than when it was applied.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
-    "the command at {position} was answered with {stored}, but this build answers {replayed}. \
-     Nothing is lost, so start the previous build ({previous}) again. Then raise VERSION, and let \
-     `apply` keep its old effect for commands of older versions. If the other members are serving \
-     with this build ({build}), as in a rollback, and have a quorum without this node, take their \
-     state instead: move the data directory aside, and the store too if it lies elsewhere, and \
-     start this build as a new member. See \"If a build is refused\" in raft-core's guide. To \
-     change acknowledged results, set {BUILDS_VARIABLE}={builds} on all members, or on this one \
-     alone {POSITION_VARIABLE}={last}"
+    "the command at {position} was answered with {stored}, but this build answers {replayed}. {}",
+    self.advice()
 )]
 #[non_exhaustive]
 pub struct ChangedReply {
@@ -36,11 +29,43 @@ pub struct ChangedReply {
     pub replayed: String,
     /// Position of the last stored reply. Accepting the changes up to it lets the node start.
     pub last: Position,
+    /// `None` if this same build has given the stored reply.
+    pub(crate) change: Option<BuildChange>,
+}
+
+/// The builds between which a reply has changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct BuildChange {
     /// The last other build that has given replies here.
     pub(crate) previous: BuildId,
     pub(crate) build: BuildId,
     /// The value of [`BUILDS_VARIABLE`] that lets the node start.
     pub(crate) builds: String,
+}
+
+impl ChangedReply {
+    fn advice(&self) -> String {
+        let last = self.last;
+        let Some(BuildChange { previous, build, builds }) = &self.change else {
+            return format!(
+                "The same build gave both replies, so `apply` depends on more than its commands, \
+                 such as a setting, a shared library or the order of a `HashMap`. Nothing is lost, \
+                 so undo that change and start again. Then let a command change such a setting. \
+                 See \"If a build is refused\" in raft-core's guide. To change acknowledged \
+                 results, set {POSITION_VARIABLE}={last}"
+            );
+        };
+        format!(
+            "Nothing is lost, so start the previous build ({previous}) again. Then raise VERSION, \
+             and let `apply` keep its old effect for commands of older versions. If the other \
+             members are serving with this build ({build}), as in a rollback, and have a quorum \
+             without this node, take their state instead: move the data directory aside, and the \
+             store too if it lies elsewhere, and start this build as a new member. See \"If a \
+             build is refused\" in raft-core's guide. To change acknowledged results, set \
+             {BUILDS_VARIABLE}={builds} on all members, or on this one alone \
+             {POSITION_VARIABLE}={last}"
+        )
+    }
 }
 
 /// The changes of replies that the operator accepts.

@@ -15,7 +15,7 @@ pub enum QueryError {
     /// The answer is larger than 4 MiB.
     #[error("the answer is larger than 4 MiB when encoded; ask for it in pages")]
     AnswerTooLarge,
-    /// The state machine returned an error or panicked.
+    /// The state machine returned an error or panicked, or the level names a lost position.
     #[error("the query failed: {0}")]
     Failed(String),
     /// This member cannot answer at that level now. Another one may.

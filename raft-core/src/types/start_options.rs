@@ -14,6 +14,7 @@ pub(crate) struct StartOptions {
     pub(crate) reads_through_node: bool,
     /// Only the test kit sets this, to get a cluster like one from before 0.1.2.
     pub(crate) keep_old_rules: bool,
+    /// Only the test kit turns this off, to get positions that are short and repeatable.
     pub(crate) terms_from_clock: bool,
     pub(crate) veto_formation: Option<FormationVeto>,
     pub(crate) max_nesting: u32,
@@ -32,7 +33,7 @@ impl Default for StartOptions {
             no_timers: false,
             reads_through_node: false,
             keep_old_rules: false,
-            terms_from_clock: false,
+            terms_from_clock: true,
             max_nesting: NESTING_LEVELS,
             max_query_streams: 32,
             keep_log_bytes: 0,

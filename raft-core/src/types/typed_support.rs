@@ -50,6 +50,8 @@ pub struct TypedSupport {
     pub has_strict_mode: bool,
     /// Whether it has applied that entry, or began in strict mode.
     pub is_strict: AtomicBool,
+    /// Tells whether that many bytes would stay free after the switch to strict mode. Blocks.
+    pub has_room_to_sort: Option<Box<dyn Fn(u64) -> bool + Send + Sync>>,
     /// Replaces `answer_query`.
     pub queries: Option<ConcurrentQueries>,
     /// The first flaw of a type that showed while commands were applied, for the test kit.

@@ -10,6 +10,7 @@ use telegraph_test_support::until;
 use tokio::time::sleep;
 
 use super::harness::{Cluster, TIMEOUT, eager, make_leader, purged};
+use super::journal::{Journal, Kept};
 use super::metrics::sample;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -120,6 +121,29 @@ fn is_reused(outcome: Result<Applied, ProposeError>, first: &Applied) -> bool {
 #[test]
 fn the_hash_of_a_request_is_pinned() {
     assert_eq!(KeyedRequest::new("any", "order 17").hash, 0x0bcc_920e_3938_c1b8);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_ends_the_old_rules_by_itself_and_before_its_first_command() {
+    let directory = tempfile::tempdir().unwrap();
+    let start = async |has_old_rules| {
+        let builder = Node::builder(1).data_dir(directory.path()).member(1, "127.0.0.1:1");
+        let builder = builder.listener(std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+        let builder = raft_core::testing::keep_old_rules(builder.allow_plaintext(), has_old_rules);
+        let node = builder.start_on_disk(Journal(Kept::default())).await.unwrap();
+        node.bootstrap().await.unwrap();
+        node
+    };
+    let node = start(true).await;
+    let old = request(&node, "old", "one").await.unwrap();
+    assert!(!node.is_upgrade_finished());
+    node.shutdown().await.unwrap();
+
+    let node = start(false).await;
+    request(&node, "new", "two").await.unwrap();
+    assert!(matches!(request(&node, "new", "other").await, Err(ProposeError::KeyReused { .. })));
+    assert!(node.is_upgrade_finished());
+    assert_eq!(request(&node, "old", "one").await.unwrap(), replayed(&old));
 }
 
 #[tokio::test(start_paused = true)]

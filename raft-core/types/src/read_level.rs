@@ -17,7 +17,7 @@ pub enum ReadLevel {
     Linearizable,
     /// The read sees the entry at this position and all entries before it. Pass the position from a
     /// reply of any member to see at least the state behind that reply. Requires no leader once
-    /// this node has the entry.
+    /// this node has the entry. The read fails if a restore has lost that entry.
     AtLeast(Position),
     /// The read sees everything that any member acknowledged earlier than `max_age` before the call
     /// returns.

@@ -12,7 +12,7 @@ use serde_json::json;
 use telegraph_proto::roster::{Roster, fingerprints};
 use telegraph_service::operator::roster::draft::{Draft, describe};
 use telegraph_service::operator::roster::signer::{self, Choices, Signer};
-use telegraph_service::operator::roster::{self, Unfinished};
+use telegraph_service::operator::roster;
 
 use crate::cli::certs::FilesArgs;
 use crate::print;
@@ -27,7 +27,7 @@ const MAX_INPUT_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum UpgradeCommand {
-    /// Begin the key log, once all managers are updated. Older programs cannot run afterwards.
+    /// Wait until the key log has all accounts. The leader adds those of older releases by itself.
     Finish {
         #[command(flatten)]
         socket: SocketArgs,
@@ -170,7 +170,6 @@ pub(crate) async fn run(command: RosterCommand) -> Result<ExitCode> {
 
 async fn renew(args: RenewArgs) -> Result<()> {
     let ManagerArgs { socket, timeout } = args.manager;
-    let is_unattended = args.signing.unattended;
     let data_dirs = [vec![socket.data_dir()?], args.compare].concat();
     let wait = args.wait.map_or(Duration::ZERO, |it| it.0);
     // The authority is read each time, because a rotation replaces it.
@@ -189,12 +188,7 @@ async fn renew(args: RenewArgs) -> Result<()> {
             last = Some(outcome);
         }
     }
-    match once().await {
-        Err(error) if is_unattended && error.is::<Unfinished>() => {
-            print::result(socket.json, &json!({ "version": null }), &error.to_string());
-        }
-        renewed => show(&renewed?, socket.json),
-    }
+    show(&once().await?, socket.json);
     Ok(())
 }
 

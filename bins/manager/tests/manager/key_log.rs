@@ -160,7 +160,7 @@ async fn a_manager_reports_a_log_that_has_become_shorter() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn older_accounts_wait_for_the_operator_and_are_read_in_limited_pages() {
+async fn older_accounts_enter_the_key_log_by_themselves_and_are_read_in_limited_pages() {
     let (environment, server) = alone().await;
     let node = server.manager.node();
     let user = |number| TestUser::new(&format!("person{number}"), node.cluster_id());
@@ -170,17 +170,8 @@ async fn older_accounts_wait_for_the_operator_and_are_read_in_limited_pages() {
     alice.register(&server).await;
     let token = alice.login(&server).await;
     let get = async |path: &str| server.send_request("GET", path, Some(&token), None).await;
-    let change = Some(alice.new_key_body(&alice.successor()));
-    let change = server.send_request("POST", "/recovery/new-key", None, change).await;
-    for refused in [get("/keys").await, get("/keys/checkpoint").await, change] {
-        assert_eq!(refused.kind(), "updating", "{refused:?}");
-    }
-    let refused = server.manager.renew_roster(&environment.authority).await.unwrap_err();
-    assert!(refused.to_string().contains("upgrade finish"), "{refused}");
+    until("the key log has all", async || get("/keys?from=4096").await.status == 200).await;
 
-    // As if the operator's command had been interrupted: the leader does the rest.
-    let first = raft_core::Command::new(TrustCommand::FillKeyLog.encode()).with_version(5);
-    node.propose(first, STEP_TIMEOUT).await.unwrap();
     let (end, mut head) = (signed(&server, &token, 4097).await, Head::default());
     for (from, count) in [(0, 4096), (4096, 1), (4097, 0), (u64::MAX, 0)] {
         let page = get(&format!("/keys?from={from}")).await;

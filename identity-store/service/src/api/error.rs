@@ -110,8 +110,8 @@ pub(crate) enum ApiError {
     Updating,
     /// The key log has not begun, or lacks older accounts; nothing was done.
     #[error(
-        "the operator has yet to run `telegraph-manager upgrade finish`; nothing was done, so ask \
-         them to, then try again"
+        "the server is still adding its accounts to the key log; nothing was done, so try again \
+         in a few minutes"
     )]
     Unfinished,
     /// The view is closed or has failed, and the manager is about to stop. Of all actions, only a

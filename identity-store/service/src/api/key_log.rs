@@ -1,4 +1,4 @@
-//! The key log: its beginning, which ends the way back to older programs, and its pages.
+//! The key log: its beginning, and its pages.
 
 use std::net::IpAddr;
 use std::sync::PoisonError;
@@ -72,12 +72,12 @@ impl Api {
         }
     }
 
-    /// As leader, completes a filling that was interrupted. Returns once the log is filled.
-    pub(crate) async fn resume_filling(&self) {
+    /// As leader, adds the accounts of an older release to the key log. Returns once it is filled.
+    pub(crate) async fn fill_key_log(&self) {
         while !self.is_upgraded().unwrap_or(false) {
             sleep(RECORD_TIME).await;
             if self.node.status().role == Role::Leader
-                && self.reader.key_log(0, 0).is_ok_and(|log| log.is_some_and(|it| !it.is_filled))
+                && self.is_new().is_ok_and(|is_new| !is_new)
                 && let Err(error) = self.finish_upgrade().await
             {
                 tracing::debug!(

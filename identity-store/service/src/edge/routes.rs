@@ -206,7 +206,7 @@ const ROUTES: &[Route] = &[
         method: "DELETE",
         path: "/account",
         access: Session,
-        summary: "Deletes the account. After `upgrade finish`, it is recoverable for 30 days.",
+        summary: "Deletes the account. It is recoverable for 30 days.",
         request: Some(&schema::DELETE),
         query: &[],
         reply: "sentence",

@@ -27,15 +27,6 @@ use crate::operator::roster::signer::Signer;
 
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Error of a cluster that can still go back to an older program, and so takes no roster.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "no roster is made before the upgrade is finished: once all managers are updated for good, \
-     run `telegraph-manager upgrade finish`"
-)]
-#[non_exhaustive]
-pub struct Unfinished;
-
 /// Begins the key log, and waits until it has all accounts.
 pub async fn finish_upgrade(data_dir: &Path, limit: Duration) -> Result<()> {
     let finish =
@@ -52,9 +43,11 @@ pub async fn draft(data_dir: &Path, limit: Duration) -> Result<Draft> {
          missing, then try again"
     );
     let mut all = cluster.members.iter().flat_map(|it| &it.status);
-    if all.any(|it| it.signing_key.is_empty()) || asks_for(&cluster, "upgrade") {
-        return Err(Unfinished.into());
-    }
+    ensure!(
+        all.all(|it| !it.signing_key.is_empty()) && !asks_for(&cluster, "upgrade"),
+        "no roster is made while the leader adds the accounts to the key log: try again once \
+         `telegraph-manager upgrade finish` has returned"
+    );
     let own = own_status(&cluster)
         .context("this manager is not a member yet: try again once it has joined")?;
     let body = RosterBody::decode(&ask(data_dir, limit).await?.body[..])?;
@@ -116,7 +109,7 @@ pub async fn renew(
 async fn repeat<T>(began: Instant, wait: Duration, work: impl AsyncFn() -> Result<T>) -> Result<T> {
     loop {
         match work().await {
-            Err(error) if began.elapsed() < wait && !error.is::<Unfinished>() => sleep(PAUSE).await,
+            Err(_) if began.elapsed() < wait => sleep(PAUSE).await,
             done => return done,
         }
     }

@@ -48,6 +48,6 @@ pub(super) async fn keep_key_log(edge: Edge) -> Result<(), tokio::task::JoinErro
     let (api, stop) = (&edge.api, &edge.life.tasks.stop);
     let path = edge.life.data_dir.join(KEY_LOG_HEAD);
     let signing = api.notary.run(api.node.clone(), api.reader.clone(), path, stop.clone());
-    let filling = async { Ok(stop.run_until_cancelled(api.resume_filling()).await) };
+    let filling = async { Ok(stop.run_until_cancelled(api.fill_key_log()).await) };
     tokio::try_join!(Box::pin(signing), Box::pin(filling)).map(drop)
 }

@@ -108,8 +108,7 @@ impl<'a> Launch<'a> {
             .leader_priority(self.cluster.node.leader_priority)
             .keep_log_bytes(keep_log_bytes.max(self.backups.keep_log_bytes()))
             .never_votes(NEVER_VOTES.is_on(self.switches))
-            .no_fence(NO_FENCE.is_on(self.switches))
-            .terms_from_clock(true);
+            .no_fence(NO_FENCE.is_on(self.switches));
         if let Some(bytes) = KEEP_REPLY_BYTES.size(self.switches) {
             builder = builder.keep_reply_bytes(bytes);
         }

@@ -4,7 +4,6 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core::membership::Role;
 use raft_core::{Config, Node};
 use raft_core_metrics::Page;
 use raft_core_ops::admin::observations;
@@ -71,7 +70,6 @@ impl Replica {
 
     pub(crate) fn describe(&self) -> ManagerStatus {
         let mut status = self.life.describe();
-        status.observations.extend(self.unfinished_upgrade());
         status.observations.extend(self.other_key_limits());
         ManagerStatus { key_flags: self.key_flags, ..status }
     }
@@ -103,19 +101,6 @@ impl Replica {
             in_force.map_or("the defaults".into(), in_words)
         );
         Some(Check { name: "keys".into(), is_met: false, detail })
-    }
-
-    fn unfinished_upgrade(&self) -> Option<Check> {
-        // A node that is catching up may not have reached the switch, and neither has a cluster
-        // that is being formed, which has no log time yet.
-        let knows = self.node.status().role == Role::Leader && self.node.log_time().is_some();
-        let detail = format!(
-            "an outage can still let an idempotency key expire. Once all nodes are upgraded for \
-             good, run `{} upgrade finish`",
-            self.program.command
-        );
-        let check = Check { name: "upgrade".into(), is_met: false, detail };
-        (knows && !self.node.is_upgrade_finished()).then_some(check)
     }
 }
 

@@ -14,11 +14,11 @@ use crate::embedded::particulars::TargetArgs;
 
 #[derive(Subcommand)]
 pub(crate) enum UpgradeCommand {
-    /// Let idempotency keys outlast outages, and refuse other requests under them. This cannot
-    /// be undone.
+    /// Let idempotency keys outlast outages, and refuse other requests under them. A leader of this
+    /// release does that by itself.
     Finish(TargetArgs),
     /// Switch the tables to strict mode, in which keys sort by their `Ord`. All nodes must run.
-    /// Nothing changes if the rows do not suit it.
+    /// Nothing changes if the rows do not suit it. The leader tries that once for each build.
     Strict {
         #[command(flatten)]
         confirmation: Confirmation,

@@ -167,7 +167,10 @@ impl IntoResponse for Problem {
 
 impl From<ReadError> for Problem {
     fn from(error: ReadError) -> Problem {
-        Kind::Unavailable.because(error)
+        match error {
+            ReadError::LostPosition(_) => Kind::Gap.because(error),
+            _ => Kind::Unavailable.because(error),
+        }
     }
 }
 

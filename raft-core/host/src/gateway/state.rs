@@ -139,12 +139,7 @@ impl Gateway {
                 }
             }
         }
-        if node.is_foreign_position(wanted) {
-            return Err(Kind::Gap.because(format!(
-                "`{parameter}` names a position that a restore has lost, or one of an earlier \
-                 installation. Query the state without it, and use the position of that answer"
-            )));
-        }
+        node.wait_for_read(ReadLevel::AtLeast(wanted), self.timeout).await?;
         Ok(wanted)
     }
 

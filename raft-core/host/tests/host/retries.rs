@@ -59,16 +59,14 @@ async fn the_hash_in_the_log_is_that_of_the_documented_form() {
 }
 
 #[tokio::test]
-async fn status_recommends_finishing_an_upgrade_until_that_is_done() {
+async fn the_commands_of_an_upgrade_can_be_repeated_and_keep_the_keys() {
     let site = Site::new("tables");
     let node = site.start(0, 1, "--old-rules").ready().await;
     let before = node.add("a").await;
-    until_said(&site, "status --data-dir n0", "run `notes upgrade finish`").await;
     for _ in 0..2 {
         site.ends("upgrade finish --data-dir n0", 0, "is finished");
         site.ends("upgrade strict --data-dir n0", 0, "in strict mode");
     }
-    assert!(!site.ok("status --data-dir n0").contains("upgrade"));
     assert_eq!(node.add("a").await, before);
 }
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use telegraph_test_support::{files_below, retry, until};
 use tempfile::tempdir;
 
-use super::member::{TIMEOUT, Trio, alone, start, start_in_memory};
+use super::member::{TIMEOUT, Trio, alone, assert_names, start, start_in_memory};
 use super::office::{
     BUGGY, FIXED, GATED, InMemory, Moved, Office, Reply, SHOUTING, SOLD, change_in,
     fixed_after_sales, holders, refused, sell,
@@ -203,12 +203,14 @@ async fn hash_maps_and_evolved_types_pass_an_upgrade_and_a_rollback() {
 }
 
 #[tokio::test]
-async fn a_build_is_not_held_to_its_own_replies() {
+async fn a_list_in_the_order_of_a_hash_map_is_refused_even_from_the_same_build() {
     let root = tempdir().unwrap();
     serve_once::<Unordered>(root.path()).await;
-    let before = stored_replies(root.path());
-    start_in_memory::<Unordered>(root.path()).await.shutdown().await.unwrap();
-    assert_ne!(stored_replies(root.path()), before);
+    let change = change_in(alone(root.path()).start::<Unordered>().await);
+    assert_names(&change, "The same build gave both replies");
+
+    let accepting = alone(root.path()).accept_changed_replies(change.last);
+    accepting.start::<Unordered>().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

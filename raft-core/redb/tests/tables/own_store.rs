@@ -29,6 +29,8 @@ const CRASHING: u8 = 10;
 const UNDECLARED: u8 = 11;
 /// The first build, with commands of version 2.
 const SECOND: u8 = 12;
+/// Acts like [`FIXED`] or [`CRASHING`] if the file `setting` beside its store says so.
+const CONFIGURED: u8 = 13;
 
 #[derive(Default, Serialize, Deserialize)]
 struct Content {
@@ -78,9 +80,10 @@ impl<const BUILD: u8> OnDiskStateMachine for OneFile<BUILD> {
     }
 
     fn apply(&mut self, all: &[Entry], changes: RecordChanges) -> Result<Vec<Bytes>, MachineError> {
+        let setting = fs::read(self.0.with_file_name("setting")).unwrap_or_default();
         let mut content = read(&self.0);
         let mut sell = |name: String| {
-            if name.is_empty() && matches!(BUILD, FIXED | SHOUTING) {
+            if name.is_empty() && (matches!(BUILD, FIXED | SHOUTING) || setting == [FIXED]) {
                 return Ok::<_, Infallible>(Reply::Invalid);
             }
             let shouts = matches!(BUILD, SHOUTING | CRASHING);
@@ -92,7 +95,8 @@ impl<const BUILD: u8> OnDiskStateMachine for OneFile<BUILD> {
 
         // A store may ask twice, as when it repeats a commit.
         changes(&replies);
-        let crashes = BUILD == CRASHING && content.holders.contains(&"C".into());
+        let is_last = content.holders.iter().any(|name| name.eq_ignore_ascii_case("c"));
+        let crashes = is_last && (BUILD == CRASHING || setting == [CRASHING]);
         write(&self.0, content, &changes(&replies));
         if crashes { Err(MachineError::new("killed")) } else { Ok(replies) }
     }
@@ -147,8 +151,12 @@ impl Server {
 
     /// Sells all seats, and then sets the store back to before them, as a power loss can.
     async fn with_store_behind() -> Server {
+        Server::with_store_behind_of::<BUGGY>().await
+    }
+
+    async fn with_store_behind_of<const BUILD: u8>() -> Server {
         let server = Server::new();
-        let node = server.start::<BUGGY>().await;
+        let node = server.start::<BUILD>().await;
         node.wait_for_read(ReadLevel::Linearizable, TIMEOUT).await.unwrap();
         let before = fs::read(server.at("store")).unwrap();
         sell(&node, &SOLD).await;
@@ -190,6 +198,30 @@ async fn a_trial_that_is_killed_is_undone_even_by_a_build_without_a_declaration(
     change_in(server.try_start::<FIXED>().await);
     assert_names(server.try_start::<CRASHING>().await.unwrap_err(), "killed");
     assert_eq!(server.holders::<UNDECLARED>().await, SOLD);
+}
+
+#[tokio::test]
+async fn a_changed_setting_is_refused_until_it_is_undone() {
+    let server = Server::with_store_behind_of::<CONFIGURED>().await;
+    fs::write(server.at("setting"), [FIXED]).unwrap();
+    for _ in 0..2 {
+        assert_names(change_in(server.try_start::<CONFIGURED>().await), "The same build");
+    }
+
+    fs::remove_file(server.at("setting")).unwrap();
+    assert_eq!(server.holders::<CONFIGURED>().await, SOLD);
+}
+
+#[tokio::test]
+async fn a_kill_while_a_build_replays_its_own_commands_costs_no_rebuild() {
+    let server = Server::with_store_behind_of::<CONFIGURED>().await;
+    fs::write(server.at("setting"), [CRASHING]).unwrap();
+    assert_names(server.try_start::<CONFIGURED>().await.unwrap_err(), "killed");
+
+    fs::remove_file(server.at("setting")).unwrap();
+    let node = server.start::<CONFIGURED>().await;
+    assert_eq!(holders(&node, &server.at("store")).await, SOLD);
+    assert_eq!(node.status().rebuilds, 0);
 }
 
 #[tokio::test]

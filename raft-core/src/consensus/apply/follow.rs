@@ -138,6 +138,10 @@ impl LogFollower {
         applied: Position,
     ) -> Result<AppliedRange, FollowError> {
         let is_known = is_known || after == Position::default();
+        if !is_known && (after.index > applied.index || self.progress.is_in_term_gap(after)) {
+            return Err(FollowError::OtherLog);
+        }
+
         let from = after.index.saturating_add(u64::from(is_known));
         let to = applied.index.saturating_add(1);
         let mut records = self.records(from, to).await.map_err(FollowError::Io)?;

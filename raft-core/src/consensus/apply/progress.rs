@@ -49,7 +49,7 @@ pub(crate) struct Progress {
     /// Whether the application has read or watched the state (`replication/commit_delay.rs`).
     pub(crate) has_readers: AtomicBool,
     /// Jumps of the term. They are updated before `applied`.
-    pub(crate) term_gaps: watch::Sender<TermGaps>,
+    term_gaps: watch::Sender<TermGaps>,
     /// Highest applied command version.
     version: AtomicU32,
     /// Index up to which a replay may not lead to this state (`replication/seed.rs`).
@@ -176,6 +176,11 @@ impl Progress {
     /// Returns that index; 0 if they may replay all.
     pub(crate) fn distrusted(&self) -> u64 {
         self.distrusted.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether the term has jumped over a position, which is then of another history.
+    pub(crate) fn is_in_term_gap(&self, position: Position) -> bool {
+        self.term_gaps.borrow().contain(position)
     }
 
     pub(super) fn show(&self, engine_state: &mut EngineState, observer: &Observer) {

@@ -1,10 +1,9 @@
 //! Remembers where the term has jumped, to recognise positions of other histories after the log
 //! that could show it is gone.
 //!
-//! A restored cluster, and a new one on request, takes its first term from the clock. The positions
-//! that a restore has lost, and those of an earlier installation, lie within that jump. Each gap is
-//! a fact about the committed log, so members may know different ones, and no entry depends on
-//! them.
+//! A new or restored cluster takes its first term from the clock. The positions that a restore has
+//! lost, and those of an earlier installation, lie within that jump. Each gap is a fact about the
+//! committed log, so members may know different ones, and no entry depends on them.
 
 use raft_core_types::position::Position;
 use telegraph_proto::raft as proto;

@@ -1,6 +1,6 @@
 //! The part of applying a batch that runs where the state machine is.
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell, RefCell};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,10 +8,13 @@ use raft_core_types::position::Position;
 
 use crate::consensus::apply::batch::DecidedBatch;
 use crate::consensus::apply::progress::Progress;
+use crate::consensus::apply::replay_check::ReplayCheck;
 use crate::consensus::apply::sessions::SessionChanges;
 use crate::consensus::apply::sessions::record::RecordChange;
 use crate::consensus::apply::skipped::SkippedChange;
+use crate::consensus::apply::trial;
 use crate::state_machine::{MachineError, OnDiskStateMachine};
+use crate::types::changed_reply::ChangedReply;
 
 /// Commands, and the records of the engine that the state machine must store together with them.
 pub(super) struct Transaction {
@@ -24,6 +27,8 @@ pub(super) struct Transaction {
     pub(super) last: Position,
     pub(super) is_typed: bool,
     pub(super) progress: Arc<Progress>,
+    /// Present during the replay at the start.
+    pub(super) check: Option<ReplayCheck>,
 }
 
 /// A transaction that the state machine contains.
@@ -36,26 +41,45 @@ pub(super) struct Committed {
     pub(super) replies: Vec<Bytes>,
     /// Checksums of the state, if the machine has any.
     pub(super) states: Vec<u64>,
+    /// The check for the next batch, unless this one has failed it.
+    pub(super) check: Result<Option<ReplayCheck>, ChangedReply>,
 }
 
 impl Transaction {
     pub(super) fn run(
-        self,
+        mut self,
         machine: &mut dyn OnDiskStateMachine,
     ) -> Result<Committed, MachineError> {
+        let check = self.check.take();
+        let is_own_store = check.as_ref().is_some_and(|it| it.typed.is_own_store);
+        let check = RefCell::new(check);
         let entries = &self.decided.entries;
         let store = self.progress.store.as_deref();
         let is_volatile = machine.is_volatile();
 
         // The machine may ask for the records more than once.
         let unwritten = Cell::new(store.filter(|_| !is_volatile));
+        let compared = OnceCell::new();
+        let compare = |replies: &[Bytes]| {
+            compared.get_or_init(|| match &mut *check.borrow_mut() {
+                Some(check) => check.compare(entries, replies),
+                None => Ok(()),
+            })
+        };
+
         let replies = machine.apply(entries, &|replies| {
             // What a store on disk has committed is not replayed, so its replies are written first.
             if let Some(store) = unwritten.take() {
                 store.add(self.decided.reply_records(replies));
                 store.write();
             }
-            self.records(replies)
+
+            // Such a store cannot undo the batch. The mark is part of it, so no kill comes between.
+            let mut records = self.records(replies);
+            if is_own_store && compare(replies).is_err() {
+                records.push(trial::mark());
+            }
+            records
         });
 
         // This precedes the machine's next job, which may be a query that names the position.
@@ -70,7 +94,9 @@ impl Transaction {
         if replies.len() != entries.len() {
             return Err(MachineError::new("`apply` must return exactly one reply for each entry"));
         }
+        let compared = compare(&replies).clone();
         Ok(Committed {
+            check: compared.map(|()| check.into_inner()),
             skipped: self.skipped_or_refused(&replies),
             decided: self.decided,
             sessions: self.sessions,

@@ -3,6 +3,9 @@
 //! A store of the application's own cannot undo such writes. So each of them also sets a record,
 //! which is removed once the replay has passed. A start that finds it rebuilds the store: a refused
 //! build is then checked again, and the previous one returns to the acknowledged state.
+//!
+//! A build that replays only its own commands sets the record only with a batch that is refused, so
+//! that a kill costs no rebuild.
 
 use crate::consensus::apply::sessions::record::RecordChange;
 

@@ -36,7 +36,7 @@ async fn prepare(lead: Lead, members: MemberClient) {
             tracing::warn!(
                 member,
                 "the new cluster starts without strict mode, because a member keeps no tables; \
-                 call `enable_strict_mode` once all members do"
+                 the leader switches it once all members run one build"
             );
             break;
         }

@@ -72,7 +72,7 @@ impl Cluster {
             log: LogKind::default(),
             replace: Box::new(|_, _| {}),
             timeout: DEFAULT_TIMEOUT,
-            options: StartOptions::default(),
+            options: StartOptions { terms_from_clock: false, ..StartOptions::default() },
             adjust: Box::new(|_, _| {}),
             services: Arc::new(|_| Routes::default()),
         }
@@ -163,7 +163,7 @@ impl ClusterPlan {
         self
     }
 
-    /// Sets [`NodeBuilder::terms_from_clock`](crate::NodeBuilder::terms_from_clock) at each member.
+    /// Lets the terms begin at the Unix time in milliseconds, as outside tests, instead of at 1.
     #[must_use]
     pub fn terms_from_clock(mut self, from_clock: bool) -> ClusterPlan {
         self.options.terms_from_clock = from_clock;

@@ -134,7 +134,7 @@ impl Drop for Development {
     }
 }
 
-/// Gives a development manager a roster. Older accounts delay that until `upgrade finish`.
+/// Gives a development manager a roster. Older accounts delay that until the key log has them.
 pub(super) async fn sign_roster(
     development: Option<&Development>,
     manager: &Manager,
