@@ -157,7 +157,8 @@ impl<M: RedbMachine> Store<M> {
         let file = self.path(FILE_NAME).unwrap_or_default();
         move |spare_bytes| {
             // Keys that are compared as bytes stay where they are.
-            let is_sorted = row_types::<M>().is_ok_and(|it| it.iter().all(|of| of.compare.is_none()));
+            let is_sorted =
+                row_types::<M>().is_ok_and(|it| it.iter().all(|of| of.compare.is_none()));
             is_sorted || has_room_for_copy(&*disk, &file, spare_bytes)
         }
     }

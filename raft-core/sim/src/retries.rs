@@ -306,7 +306,10 @@ impl Service {
                 assert!(!is_lost(sale.position).await, "an own position is refused");
             }
             for &position in &self.foreign {
-                assert!(is_lost(position).await, "a position of another history passes: {position}");
+                assert!(
+                    is_lost(position).await,
+                    "a position of another history passes: {position}"
+                );
             }
         }
     }

@@ -10,9 +10,9 @@ use clap::{Args, Subcommand, ValueEnum};
 use raft_core_disk::text;
 use serde_json::json;
 use telegraph_proto::roster::{Roster, fingerprints};
+use telegraph_service::operator::roster;
 use telegraph_service::operator::roster::draft::{Draft, describe};
 use telegraph_service::operator::roster::signer::{self, Choices, Signer};
-use telegraph_service::operator::roster;
 
 use crate::cli::certs::FilesArgs;
 use crate::print;

@@ -191,7 +191,8 @@ async fn the_command_ends_the_failing_task_once_the_keys_are_merged() {
 #[tokio::test]
 async fn the_leader_waits_until_all_members_run_its_build() {
     let trio = Trio::new();
-    let starts = (0..3).map(async |nth| earlier::<Offers>(trio.builder(nth), &trio.directory(nth)).await);
+    let starts =
+        (0..3).map(async |nth| earlier::<Offers>(trio.builder(nth), &trio.directory(nth)).await);
     let nodes = join_all(starts).await;
     let price = Price("1.5".parse().unwrap());
     nodes[0].propose_once(fresh_key(), &price, TIMEOUT).await.unwrap();
