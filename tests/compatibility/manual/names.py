@@ -30,7 +30,7 @@ NOT_THE_MANUAL = re.compile(
 # These look like paths of our crates, but are log targets, or belong to examples and other crates.
 NO_PATHS = re.compile(
     r"telegraph_manager::audit|raft_core_host::admin|Reply::|ServerConfig::builder"
-    r"|(clap|i64|rustls|schemars|serde_json|tokio|url|uuid)::"
+    r"|Handle::current|(clap|i64|rustls|schemars|serde_json|tokio|url|uuid)::"
 )
 
 FLAG = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]+")
@@ -81,7 +81,7 @@ def words_of_product(root: Path) -> set[str]:
 
 
 def lost_from_sources(text: str, release: Path) -> list[str]:
-    """Finds the metrics, and the flags and variables that no help shows, such as those of scripts."""
+    """Finds the metrics, and the flags and variables that no help shows, as those of scripts."""
     old = words_of_product(release)
     names = set(FLAG.findall(text)) | set(VARIABLE.findall(text))
     # The sources name a metric without its prefix.

@@ -20,6 +20,7 @@ Table = dict[str, Any]
 FEATURES = {
     "raft-core": ["json", "testing"],
     "raft-core-host": ["encryption", "s3", "tables", "testing"],
+    "raft-core-redb": ["testing"],
 }
 
 # The tutorial is built step by step instead, by test-outside.sh.

@@ -161,7 +161,7 @@ async fn a_manager_reports_a_log_that_has_become_shorter() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn older_accounts_enter_the_key_log_by_themselves_and_are_read_in_limited_pages() {
-    let (environment, server) = alone().await;
+    let (_environment, server) = alone().await;
     let node = server.manager.node();
     let user = |number| TestUser::new(&format!("person{number}"), node.cluster_id());
     let older = Vec::from_iter((0..4096).map(|number| registration(&user(number))));

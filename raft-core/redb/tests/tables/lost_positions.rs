@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use raft_core::error::{QueryError, ReadError, SubscriptionError};
+use raft_core::error::{ReadError, SubscriptionError};
 use raft_core::offline::restore::restore;
-use raft_core::query::Queries;
+use raft_core::query::{Queries, QueryError};
 use raft_core::{Position, ReadLevel, TypedNode};
 use tempfile::tempdir;
 
