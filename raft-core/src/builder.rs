@@ -162,8 +162,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Proposes no wake-ups and sorts no tables, so that the copy of a backup keeps its state while it
-    /// is inspected.
+    /// Proposes no wake-ups and sorts no tables, so that the copy of a backup keeps its state
+    /// while it is inspected.
     #[doc(hidden)]
     pub fn no_timers(mut self) -> NodeBuilder {
         self.options.no_timers = true;

@@ -447,7 +447,8 @@ mod tests {
         let mut compared = 0;
         for setting in settings_of::<Settings>() {
             let Some(value) = setting.default.filter(|text| !text.contains(' ')) else { continue };
-            let quote = if value == "false" || value.parse::<u64>().is_ok() { "" } else { "\"" };
+            let is_bare = value.parse::<bool>().is_ok() || value.parse::<u64>().is_ok();
+            let quote = if is_bare { "" } else { "\"" };
             let given = from_toml(&format!("{} = {quote}{value}{quote}", setting.key)).unwrap();
             assert_eq!(configured(given), configured(Settings::default()), "{}", setting.key);
             compared += 1;

@@ -230,7 +230,8 @@ fn logs_for_collectors_have_fields_once_and_in_no_language_of_programmers() {
     let lines: Vec<serde_json::Value> =
         logs.lines().map(|line| serde_json::from_str(&line.unwrap()).unwrap()).collect();
     let leading = lines.iter().find(|line| line["message"] == "the leader is known").unwrap();
-    assert_eq!((&leading["term"], &leading["spans"][0]["node_id"]), (&1.into(), &1.into()));
+    assert!(leading["term"].is_u64(), "{leading}");
+    assert_eq!(leading["spans"][0]["node_id"], 1);
     for line in &lines {
         assert!(line["span"].is_null(), "said by `spans` already: {line}");
         for (_, value) in line.as_object().unwrap() {

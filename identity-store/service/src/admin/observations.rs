@@ -18,7 +18,8 @@ const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is, or in
 const FORCE: &str = "when all managers vote, compare their keys and run `telegraph-manager roster \
                      renew --force` where ca.key is, or in Swarm `renew_roster --force` \
                      (docs/operating/roster.md)";
-const UNFINISHED: &str = "the leader is adding the accounts to the key log, so keys are neither confirmed nor changed yet";
+const UNFINISHED: &str = "the leader is adding the accounts to the key log, so keys are neither \
+                          confirmed nor changed yet";
 const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.head is damaged: \
                         a leader may have been broken into. See docs/operating/roster.md";
 

@@ -22,7 +22,7 @@ pub struct Exposure {
     pub never_votes: bool,
     /// Whether the manager serves clients even if its data differs from that of a majority.
     pub no_fence: bool,
-    /// Whether a new, empty cluster is formed although a location of the scheduled backups has some.
+    /// Whether a new, empty cluster is formed although a location of the backups has some.
     pub forms_beside_backups: bool,
     /// Scheduled backups whose `directory` is an `s3://` URL. Needs `raft-core-ops/s3`.
     pub uploads: Option<BackupSchedule>,

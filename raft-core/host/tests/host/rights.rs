@@ -19,7 +19,7 @@ async fn a_tenant_sees_only_its_own_on_the_hosts_routes_and_on_the_applications(
         assert_eq!(acme.post(path, &sum("beta")).await.status, 403);
         assert_eq!(acme.post(path, &sum("acme")).await.body["value"]["1"], 2);
     }
-    assert_eq!(acme.post("/ask?at_least=T9-I99", &sum("acme")).await.status, 400);
+    assert_eq!(acme.post("/ask?at_least=T9-I99", &sum("acme")).await.status, 410);
     assert_eq!(acme.get("/audit").await.status, 403);
     assert_eq!(auditor.get("/audit").await.status, 200);
     let seen = auditor.get("/events?after=T0-I0").feed().await.next().await.unwrap();

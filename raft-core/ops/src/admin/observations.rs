@@ -190,8 +190,8 @@ fn alarms(health: StorageHealth, Program { command, noun, .. }: Program) -> Vec<
     }
     if health.lacks_strict_mode {
         let detail = format!(
-            "they are not in strict mode yet, so keys may sort wrongly. The leader switches them once \
-             all nodes run the same build; otherwise run `{command} upgrade strict`"
+            "they are not in strict mode yet, so keys may sort wrongly. The leader switches them \
+             once all nodes run the same build; otherwise run `{command} upgrade strict`"
         );
         raise("tables", &detail);
     }

@@ -158,8 +158,8 @@ impl<D: Destination> RestoreArgs<D> {
         match beyond {
             Ok(None) => Ok(()),
             Ok(Some(reach)) => bail!(
-                "nothing was restored, because {file} ends at {last}, and the archived log goes on. \
-                 Run one of these:\n  to keep the writes up to {}\n    {}\n  to go back to this \
+                "nothing was restored, because {file} ends at {last}, and the archived log goes \
+                 on. Run one of these:\n  to keep the writes up to {}\n    {}\n  to go back to this \
                  backup, without them\n    {step_back}",
                 reach.last,
                 typed.replacing(&self.file, &reach.arguments(has_key))

@@ -12,7 +12,7 @@ use crate::operators::site::{Kind, Site, with_both};
 
 const REFUSAL: &str = "has several pasts";
 
-/// Archives alice and `lost`, and copies that to `offsite`. Then returns a node that has only alice.
+/// Archives alice and `lost`, and copies that to `offsite`. Returns a node that has only alice.
 fn set_back(site: &Site, flags: &str, lost: &[&str], backs_up: bool) -> Process {
     let mut node = serve(site, flags);
     write(site, "alice");

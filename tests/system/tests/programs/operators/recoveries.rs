@@ -63,7 +63,7 @@ fn data_is_abandoned_beside_a_cluster_that_was_restored_but_not_beside_an_empty_
     old.terminate();
     assert!(judge(site).starts_with("unknown n0 "));
 
-    let empty = site.serve(1, &site.alone(1, 1));
+    let empty = site.serve(1, &format!("{} --wait-for-restore false", site.alone(1, 1)));
     eventually("another cluster", || judge(site).starts_with("foreign n0 ").then_some(()));
     site.lose(1, empty);
 
