@@ -126,6 +126,14 @@ impl NodeBuilder {
         self
     }
 
+    /// Refuses every caller whose certificate is not a member's. By default, another certificate of
+    /// the CA allows the calls of a [remote client](crate::guide::cluster#certificates). Without
+    /// TLS, this has no effect.
+    pub fn members_only(mut self, members_only: bool) -> NodeBuilder {
+        self.options.members_only = members_only;
+        self
+    }
+
     /// Adds the application's own gRPC services. They are served at the same address and, with TLS,
     /// only to members. Use [`Node::channel`] to call them.
     pub fn services(mut self, services: Routes) -> NodeBuilder {

@@ -76,6 +76,7 @@ pub mod internals {}
 /// [adding-a-field-such-as-created_at]: crate::guide::evolution#adding-a-field-such-as-created_at
 /// [evolution]: crate::guide::evolution
 /// [if-a-build-is-refused]: crate::guide::evolution#if-a-build-is-refused
+/// [rights]: crate::guide::cluster#certificates
 /// [runbook]: crate::guide#other-documents
 /// [slow-and-large-states]: crate::guide::guarantees#slow-and-large-states
 /// [storing-json]: crate::guide::recipes#storing-json
@@ -87,6 +88,7 @@ pub mod operations {}
 #[doc = include_str!("../docs/paper.md")]
 pub mod paper {}
 
+/// [certificates]: crate::guide::cluster#certificates
 /// [limits]: crate::guide::evolution#limits
 /// [reads]: crate::guide::guarantees#reads
 ///

@@ -5,7 +5,8 @@
 //! 1. Declare it in `proto/proto/telegraph/raft.proto` and add its method here. The method must
 //!    first check the caller with `admit`. A refused caller receives the reason.
 //! 2. Add it to `Rpc` and `Rpc::ALL` in `src/telemetry/metrics.rs`, and state who may make it in
-//!    `src/membership/registry/access.rs`.
+//!    `src/membership/registry/access.rs`. It needs a member's certificate unless
+//!    `src/server/gate.rs` lists it.
 //! 3. Members make the call with `MemberClient` (`src/membership/client.rs`); votes, appends and
 //!    snapshots, with `PeerClient` (`src/consensus/replication/peer.rs`).
 //! 4. Add a row for strangers in `tests/cluster/bad_input.rs`, and the method to the scripted
@@ -13,6 +14,7 @@
 //!
 //! The folder contains:
 //!
+//! - `gate.rs`: the calls that are open without a member's certificate.
 //! - `formation.rs`: hello calls and cluster formation.
 //! - `membership.rs`: announcements of members; `copies.rs`: detection of copied members.
 //! - `proposals.rs`, `reads.rs`: calls that only a leader can serve.
@@ -23,13 +25,13 @@
 
 mod copies;
 mod formation;
+pub(crate) mod gate;
 mod kept_store;
 mod membership;
 mod proposals;
 mod queries;
 mod reads;
 
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,6 +66,7 @@ use crate::runtime::tasks::TaskSet;
 use crate::telemetry::event::Event;
 use crate::telemetry::metrics::Rpc;
 use crate::telemetry::throttle::Throttle;
+use crate::transport::socket::Remote;
 
 /// Timeout of a forwarded command or read without a deadline of its own. Members and
 /// `raft-core-client` always send one.
@@ -95,6 +98,8 @@ pub(crate) struct Service {
     pub(crate) queries: Option<Arc<QueryRunner>>,
     /// Tasks of the node.
     pub(crate) tasks: TaskSet,
+    /// Whether callers without a member's certificate get no call at all.
+    pub(crate) members_only: bool,
     /// Limits the reports about rejected callers, by reason.
     pub(crate) rejections: Arc<Throttle<RejectionReason>>,
     /// Cluster formation; `None` if the members are configured.
@@ -118,15 +123,21 @@ impl Service {
         from: Remote,
         caller: Option<&Caller>,
     ) -> Result<AdmittedCaller, Status> {
-        let admitted = self.try_admit(rpc, caller).await;
+        let admitted = self.try_admit(rpc, from, caller).await;
         admitted.map_err(|rejection| self.refuse(from, caller, &rejection))
     }
 
     async fn try_admit(
         &self,
         rpc: Rpc,
+        from: Remote,
         caller: Option<&Caller>,
     ) -> Result<AdmittedCaller, CallerRejected> {
+        // This comes first, because the registry records what a node says about itself.
+        if !from.has_member_rights && caller.is_some_and(|caller| caller.from_node_id != 0) {
+            return Err(CallerRejected::ClientCertificate);
+        }
+
         let registry = Arc::clone(&self.members.registry);
         let admitted = if registry.is_quick_to_admit(caller) {
             registry.admit(rpc, caller)?
@@ -161,6 +172,7 @@ impl Service {
         self.engine.observer().metrics.refused_callers.one(reason.label());
         if self.rejections.reports(reason) {
             let caller = caller.map_or(0, |caller| caller.from_node_id);
+            let from = from.address;
             let why = rejection.to_string();
             self.engine.observer().events.emit(Event::CallerRejected { caller, from, reason, why });
         }
@@ -181,7 +193,11 @@ impl Service {
             .encode_to_vec(),
             _ => Vec::new(),
         };
-        Status::with_details(Code::FailedPrecondition, rejection.wire_text(), details.into())
+        let code = match reason {
+            RejectionReason::Certificate => Code::PermissionDenied,
+            _ => Code::FailedPrecondition,
+        };
+        Status::with_details(code, rejection.wire_text(), details.into())
     }
 }
 
@@ -281,11 +297,8 @@ impl RaftService for Service {
     }
 }
 
-/// Remote address of the connection of a call; `None` if unknown.
-type Remote = Option<SocketAddr>;
-
 fn remote<T>(request: &Request<T>) -> Remote {
-    request.extensions().get::<Remote>().copied().flatten()
+    request.extensions().get::<Remote>().copied().unwrap_or_default()
 }
 
 async fn first_message<T>(messages: &mut Streaming<T>, within: Duration) -> Result<T, Status> {

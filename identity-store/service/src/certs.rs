@@ -77,6 +77,13 @@ impl Authority {
         let Tls { ca_pem, cert_pem, key_pem, .. } = self.0.issue(hosts)?;
         Ok(Credentials { ca_pem, cert_pem, key_pem })
     }
+
+    /// Issues a certificate that is not a manager's, and so must open nothing.
+    #[cfg(feature = "testing")]
+    pub fn issue_client(&self, name: &str) -> Result<Credentials, CertificateError> {
+        let Tls { ca_pem, cert_pem, key_pem, .. } = self.0.issue_client(name)?;
+        Ok(Credentials { ca_pem, cert_pem, key_pem })
+    }
 }
 
 /// The files of a certificate directory.

@@ -95,13 +95,13 @@ mod service {
 #[tokio::main]
 pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
-    let tls = credentials()?;
-    let members = service::start(directory.path(), &tls).await?;
+    let (member_tls, client_tls) = credentials()?;
+    let members = service::start(directory.path(), &member_tls).await?;
     let addresses = members.iter().map(|member| member.node().local_addr().to_string());
 
     // From here on, the code is that of a remote program.
     let discovery = Discovery::fixed(addresses);
-    let config = ClientConfig { discovery, tls: Some(tls), ..ClientConfig::default() };
+    let config = ClientConfig { discovery, tls: Some(client_tls), ..ClientConfig::default() };
     let client = Client::connect(config, TIMEOUT).await?;
     let stock = TypedClient::<Command, Reply>::new(client, |_| 1);
 
@@ -126,20 +126,28 @@ pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Creates an authority and one certificate signed by it, for members and client alike. The crate
-/// docs of `raft-core` show the same with openssl, with one certificate for each.
-fn credentials() -> Result<Tls, Box<dyn Error>> {
+/// Creates an authority, a certificate for the members, and one for the client. Only the first has
+/// the members' name. The guide "Forming a cluster" of `raft-core` shows the same with openssl.
+fn credentials() -> Result<(Tls, Tls), Box<dyn Error>> {
     use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 
-    let server_name = "stock.internal".to_owned();
+    let server_name = "stock.internal";
     let mut authority = CertificateParams::new(Vec::new())?;
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let authority_key = KeyPair::generate()?;
     let ca_pem = authority.self_signed(&authority_key)?.pem().into_bytes();
-    let key = KeyPair::generate()?;
     let issuer = Issuer::new(authority, authority_key);
-    let certificate =
-        CertificateParams::new(vec![server_name.clone()])?.signed_by(&key, &issuer)?;
-    let (cert_pem, key_pem) = (certificate.pem().into_bytes(), key.serialize_pem().into_bytes());
-    Ok(Tls { ca_pem, cert_pem, key_pem, server_name, files: None })
+
+    let issue = |name: &str| -> Result<Tls, rcgen::Error> {
+        let key = KeyPair::generate()?;
+        let certificate = CertificateParams::new([name.to_owned()])?.signed_by(&key, &issuer)?;
+        Ok(Tls {
+            ca_pem: ca_pem.clone(),
+            cert_pem: certificate.pem().into_bytes(),
+            key_pem: key.serialize_pem().into_bytes(),
+            server_name: server_name.to_owned(),
+            files: None,
+        })
+    };
+    Ok((issue(server_name)?, issue("till.internal")?))
 }

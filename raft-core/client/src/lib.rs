@@ -1,8 +1,11 @@
 //! Remote client of any raft-core service. It does not link the consensus engine.
 //!
-//! Use it in programs that hold a certificate of the cluster but are not members: tools, gateways,
-//! and services whose state lives elsewhere. The client sends commands to the leader and reports
-//! their outcome exactly, including when the outcome is unknown.
+//! Use it in programs that are not members: tools, gateways, and services whose state lives
+//! elsewhere. The client sends commands to the leader and reports their outcome exactly, including
+//! when the outcome is unknown.
+//!
+//! Give it a certificate of the cluster's CA without the members' DNS name, such as one from
+//! `certs client NAME`. Bare and embedded nodes accept that. Call a hosted service by HTTP instead.
 //!
 //! # A client
 //!
@@ -31,7 +34,7 @@
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let config = ClientConfig {
 //!     discovery: Discovery::fixed(["stock-1.internal:7000", "stock-2.internal:7000"]),
-//!     tls: Some(Tls::from_files("ca.pem", "cert.pem", "key.pem", "stock.internal")?),
+//!     tls: Some(Tls::from_files("ca.pem", "client.pem", "client.key", "stock.internal")?),
 //!     ..ClientConfig::default()
 //! };
 //! let timeout = Duration::from_secs(5);

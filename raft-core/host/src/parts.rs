@@ -100,6 +100,8 @@ impl<S: Service> Application for Parts<S> {
         builder: NodeBuilder,
         flags: &'a ArgMatches,
     ) -> BoxFuture<'a, Result<Started<MakeRouter<'a>>, StartError>> {
+        // A remote client would bypass the tokens and all rights.
+        let builder = builder.members_only(true);
         let builder = self.configure.iter().fold(builder, |builder, edit| edit(builder, flags));
         let size = |flag: Switch| flag.size(flags).map(|it| it.try_into().unwrap_or(usize::MAX));
         let starting =

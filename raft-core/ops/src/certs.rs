@@ -15,6 +15,7 @@ use std::{fs, io};
 use chrono::Datelike as _;
 use raft_core::Tls;
 use raft_core_disk::{Disk as _, RealDisk, text};
+use raft_core_rpc::tls::CallerTls;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType, SigningKey as _,
@@ -31,6 +32,8 @@ const AUTHORITY_YEARS: i32 = 20;
 /// Years until a certificate expires. Long enough not to surprise operators, because there is no
 /// automatic renewal yet.
 const CERTIFICATE_YEARS: i32 = 10;
+/// Longest name of a client, which is the limit of a common name (RFC 5280, appendix A.1).
+const CLIENT_NAME_BYTES: usize = 64;
 
 /// Error of creating, reading or renewing certificates.
 #[derive(Debug, thiserror::Error)]
@@ -41,6 +44,12 @@ pub enum CertificateError {
          without a scheme or port"
     )]
     Host(String),
+    /// The name of a client does not suit a certificate and its files.
+    #[error(
+        "cannot issue the certificate: {0:?} is no name for a client; use 1 to 64 letters, digits \
+         or the characters - . _"
+    )]
+    ClientName(String),
     /// A file exists already. Authorities are never overwritten.
     #[error("{} exists already, and is never overwritten: choose another directory", .0.display())]
     Exists(PathBuf),
@@ -132,7 +141,6 @@ impl Authority {
     /// Issues the nodes' certificate for the program's name, `localhost`, the loopback addresses
     /// and `hosts` (DNS names or IP addresses). It is valid for both servers and clients.
     pub fn issue(&self, hosts: &[String]) -> Result<Tls, CertificateError> {
-        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, self.program.name);
         params.subject_alt_names = vec![
@@ -150,9 +158,27 @@ impl Authority {
                 params.subject_alt_names.push(name);
             }
         }
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        self.certify(params)
+    }
+
+    /// Issues the certificate of a remote client. It has no DNS name, so it can never pass for a
+    /// node's, whatever the `name` is.
+    pub fn issue_client(&self, name: &str) -> Result<Tls, CertificateError> {
+        if !is_plain(name, CLIENT_NAME_BYTES) {
+            return Err(CertificateError::ClientName(name.into()));
+        }
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        self.certify(params)
+    }
+
+    /// Creates a key, and signs a certificate for it.
+    fn certify(&self, mut params: CertificateParams) -> Result<Tls, CertificateError> {
+        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.use_authority_key_identifier_extension = true;
         valid_for(&mut params, CERTIFICATE_YEARS);
         let cert_pem = params.signed_by(&key, &self.issuer)?.pem();
@@ -277,6 +303,22 @@ impl Files {
         self.replace(&[(&self.cert, &renewed.cert_pem), (&self.key, &renewed.key_pem)])
     }
 
+    /// Writes a certificate and a key for a remote client beside the authority's certificate, and
+    /// returns their paths. They replace earlier ones of that name. Fails like [`Files::renew`] if
+    /// another program has made the authority.
+    pub fn issue_client(&self, name: &str) -> Result<[PathBuf; 2], CertificateError> {
+        let issued = Authority::read(self)?.issue_client(name)?;
+        if CallerTls::new(&issued).is_err() {
+            return Err(CertificateError::Foreign(self.ca.clone()));
+        }
+
+        // With the prefix, no name can replace a file of the authority or of the nodes.
+        let cert = self.ca.with_file_name(format!("client-{name}.pem"));
+        let key = self.ca.with_file_name(format!("client-{name}.key"));
+        self.replace(&[(&cert, &issued.cert_pem), (&key, &issued.key_pem)])?;
+        Ok([cert, key])
+    }
+
     /// Reads the files that a node needs, but not the authority's key. The node will also
     /// look for renewed files at the same paths.
     pub fn read(&self) -> Result<Tls, CertificateError> {
@@ -318,11 +360,14 @@ fn names_in(pem: &[u8]) -> Result<Vec<String>, CertificateError> {
 }
 
 fn dns_name(host: &str) -> Result<SanType, CertificateError> {
-    let is_valid = !host.is_empty()
-        && host.len() <= 253
-        && host.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._".contains(&b));
+    let is_valid = is_plain(host, 253);
     let name = host.try_into().map_err(|_| CertificateError::Host(host.into()))?;
     if is_valid { Ok(SanType::DnsName(name)) } else { Err(CertificateError::Host(host.into())) }
+}
+
+fn is_plain(name: &str, max_bytes: usize) -> bool {
+    (1..=max_bytes).contains(&name.len())
+        && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._".contains(&b))
 }
 
 /// Sets the validity period. It begins yesterday, so that a slow clock accepts the certificate.
@@ -441,6 +486,25 @@ mod tests {
         fs::write(directory.join("node.pem"), "half").unwrap();
         let refused = files.renew(&[]);
         assert!(matches!(refused, Err(CertificateError::NotACertificate)), "{refused:?}");
+    }
+
+    #[test]
+    fn no_name_gives_a_client_the_name_or_the_files_of_the_nodes() {
+        let directory = tempfile::tempdir().unwrap();
+        let files = Files::of(EXAMPLE, directory.path());
+        files.initialise(&[]).unwrap();
+        let before = files.read().unwrap();
+
+        for name in [EXAMPLE.name, "node", "ca", "ca"] {
+            let [cert, key] = files.issue_client(name).unwrap();
+            assert!(names_in(&fs::read(cert).unwrap()).unwrap().is_empty());
+            assert_eq!(fs::metadata(key).unwrap().permissions().mode() & 0o777, 0o600);
+        }
+        for name in ["", "a b", "a/../node", &"a".repeat(65)] {
+            let refused = files.issue_client(name);
+            assert!(matches!(refused, Err(CertificateError::ClientName(_))), "{name:?}");
+        }
+        assert!(files.read().unwrap() == before);
     }
 
     #[test]

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use raft_core_types::tls::Tls;
-use rustls::client::WebPkiServerVerifier;
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::{self, cipher_suite, kx_group};
 use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::server::WebPkiClientVerifier;
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use thiserror::Error;
@@ -108,6 +108,15 @@ impl MemberTls {
         let stream = TlsAcceptor::from(Arc::clone(&self.server)).accept(stream).await?;
         check_protocol(stream.get_ref().1.alpn_protocol())?;
         Ok(stream)
+    }
+
+    /// Returns whether the caller of an accepted connection has a member's certificate, which is
+    /// one that is valid for the name that all members have in common.
+    #[must_use]
+    pub fn is_member<S>(&self, stream: &server::TlsStream<S>) -> bool {
+        let Some([own, ..]) = stream.get_ref().1.peer_certificates() else { return false };
+        let parsed = ParsedCertificate::try_from(own);
+        parsed.is_ok_and(|parsed| verify_server_name(&parsed, &self.caller.name).is_ok())
     }
 }
 

@@ -146,6 +146,12 @@ impl<M: SqliteMachine> Protocol for Store<M> {
             Kind::Migration(migration) => migration.number,
         }
     }
+
+    /// A migration carries its SQL, which would give a client the whole database. Its bytes do not
+    /// depend on the type of the commands, so none of the application's code has to run.
+    fn is_for_members(bytes: &[u8]) -> bool {
+        matches!(codec::decode::<Kind<()>>(bytes), Ok(Kind::Migration(_)))
+    }
 }
 
 impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {

@@ -16,6 +16,7 @@ use tracing::{Instrument as _, Span};
 
 use crate::runtime::tasks::TaskSet;
 use crate::server::Service;
+use crate::server::gate::Gate;
 use crate::transport::channels::{CONNECTION_WINDOW_BYTES, MESSAGE_MAX_BYTES, STREAM_WINDOW_BYTES};
 use crate::transport::socket::Socket;
 
@@ -51,9 +52,10 @@ async fn serve(
     // A message is closed by the query that fills it.
     let queries = QueryServiceServer::new(service.clone())
         .max_decoding_message_size(2 * query::MESSAGE_BYTES);
-    let service = RaftServiceServer::new(service)
+    let raft = RaftServiceServer::new(service.clone())
         .max_decoding_message_size(MESSAGE_MAX_BYTES)
         .max_encoding_message_size(MESSAGE_MAX_BYTES);
+    let gate = Gate::new(service, services.add_service(raft).add_service(queries));
     let served = Server::builder()
         // The path names the call; the caller is added once it is known.
         .trace_fn(move |request| {
@@ -69,8 +71,7 @@ async fn serve(
         .max_concurrent_streams(STREAMS_MAX)
         .http2_keepalive_interval(Some(Keepalive::SERVER.interval))
         .http2_keepalive_timeout(Some(PING_TIMEOUT))
-        .add_routes(services.add_service(service).add_service(queries))
-        .serve_with_incoming_shutdown(ReceiverStream::new(sockets), serving.cancelled_owned())
+        .serve_with_incoming_shutdown(gate, ReceiverStream::new(sockets), serving.cancelled_owned())
         .await;
     if let Err(error) = served {
         tracing::error!(

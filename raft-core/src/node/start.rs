@@ -353,25 +353,10 @@ fn open(
     sockets: mpsc::Receiver<io::Result<Socket>>,
     services: Routes,
 ) -> Running {
-    let NodeParts { config, storage, members, engine, tasks, .. } = &parts;
+    let NodeParts { storage, members, engine, tasks, .. } = &parts;
     let (observer, end_of_tasks) = (storage.observer.clone(), tasks.ended().clone());
-    let proposer =
-        Proposer::start(config, &parts.options, engine.clone(), members, &parts.machine, tasks);
-    let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
-    let assembly = formation::assembling(&parts);
-    let files = &storage.directory.files;
-    let lax_tables = LaxTables::new(engine.clone(), parts.machine.typed.clone(), files);
-    let service = Service {
-        engine: engine.clone(),
-        members: members.clone(),
-        proposer: Arc::clone(&proposer),
-        lax_tables: lax_tables.clone(),
-        reads: reads.clone(),
-        queries: parts.queries.clone(),
-        tasks: tasks.clone(),
-        rejections: Arc::default(),
-        assembly: assembly.clone(),
-    };
+    let service = start_service(&parts);
+    let Service { proposer, lax_tables, reads, assembly, .. } = service.clone();
 
     // Before any call is served, so that no caller can pass for one of the members in the log.
     monitor::membership::follow(engine, members, &observer.events, tasks);
@@ -431,6 +416,27 @@ fn open(
         stop_requests,
         end_of_tasks,
         ended: ended_seen,
+    }
+}
+
+/// Starts what answers the calls of members and clients.
+fn start_service(parts: &NodeParts) -> Service {
+    let NodeParts { config, options, storage, members, engine, machine, tasks, .. } = parts;
+    let proposer = Proposer::start(config, options, engine.clone(), members, machine, tasks);
+    let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
+    let assembly = formation::assembling(parts);
+    let files = &storage.directory.files;
+    Service {
+        engine: engine.clone(),
+        members: members.clone(),
+        proposer,
+        lax_tables: LaxTables::new(engine.clone(), machine.typed.clone(), files),
+        reads,
+        queries: parts.queries.clone(),
+        tasks: tasks.clone(),
+        members_only: options.members_only,
+        rejections: Arc::default(),
+        assembly,
     }
 }
 

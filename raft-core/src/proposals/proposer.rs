@@ -13,7 +13,7 @@ use raft_core_types::applied::Applied;
 use raft_core_types::codec::{with_nesting_levels, within_limits};
 use raft_core_types::error::ProposeError;
 use raft_core_types::member::{Member, NodeId};
-use telegraph_proto::raft::Command;
+use telegraph_proto::raft::{Command, Session};
 use tokio::sync::mpsc;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -296,6 +296,12 @@ impl Proposer {
         self.typed.as_ref().is_some_and(|typed| typed.has_strict_mode)
     }
 
+    /// Returns whether only a member may propose a command.
+    pub(crate) fn is_for_members(&self, command: &Command) -> bool {
+        is_of_the_engine(command)
+            || self.typed.as_ref().is_some_and(|typed| (typed.is_for_members)(&command.payload))
+    }
+
     /// Looks up a member by its id.
     pub(crate) fn member(&self, id: Option<NodeId>) -> Option<Member> {
         self.registry.member(id?)
@@ -405,8 +411,19 @@ impl Proposer {
 /// Returns whether a command changes a setting of the engine, such as the limits of keys.
 fn is_of_the_engine(command: &Command) -> bool {
     let Some(session) = &command.session else { return false };
-    let has_no_id = session.client_id.iter().all(|byte| *byte == 0);
-    session.sequence == 0 && has_no_id && command.payload.is_empty()
+    // Each field is named, so that a new one cannot become open to clients unnoticed.
+    let Session {
+        client_id: _,
+        sequence: _,
+        lowest_unacknowledged: _,
+        is_key: _,
+        request_hash: _,
+        key_limits,
+        accepts_clock,
+        enables_strict_mode,
+        enables_rules,
+    } = session;
+    key_limits.is_some() || *accepts_clock || *enables_strict_mode || *enables_rules != 0
 }
 
 /// Returns the deadline by which a caller on this node is judged. It is the one that a follower

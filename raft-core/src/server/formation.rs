@@ -11,9 +11,10 @@ use crate::formation::peer::Peer;
 use crate::formation::veto;
 use crate::membership::registry::admitted::AdmittedCaller;
 use crate::runtime::blocking::spawn_blocking;
-use crate::server::{FormationService, Remote, Service};
+use crate::server::{FormationService, Service};
 use crate::telemetry::metrics::Rpc;
 use crate::transport::format::{FORMAT, check_reader};
+use crate::transport::socket::Remote;
 use crate::types::name::InvalidPeer;
 use crate::types::upgrade::RULES;
 

@@ -9,8 +9,9 @@ use telegraph_proto::raft::{JoinRefused, JoinReply, JoinRequest, Joined, NotLead
 use tonic::Status;
 
 use crate::error::CallerRejected;
-use crate::server::{Remote, Service};
+use crate::server::Service;
 use crate::telemetry::metrics::Rpc;
+use crate::transport::socket::Remote;
 
 impl Service {
     /// Answers a join call.
@@ -25,7 +26,7 @@ impl Service {
         request: JoinRequest,
     ) -> Result<JoinReply, Status> {
         let caller = request.caller.as_ref();
-        let admitted = match self.try_admit(Rpc::Join, caller).await {
+        let admitted = match self.try_admit(Rpc::Join, at, caller).await {
             Ok(admitted) => admitted,
             Err(rejection) => return self.refuse_join(at, &request, &rejection),
         };

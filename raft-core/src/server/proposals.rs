@@ -20,12 +20,12 @@ use tonic::{Status, Streaming};
 
 use crate::consensus::propose::ProposalResult;
 use crate::consensus::refusal::NotLeading;
+use crate::error::CallerRejected;
 use crate::proposals::line::{Offer, Pending};
 use crate::proposals::proposer::{Proposer, late};
-use crate::server::{
-    DEADLINE_MAX, ProposeReplies, Remote, Service, first_message, requested_timeout,
-};
+use crate::server::{DEADLINE_MAX, ProposeReplies, Service, first_message, requested_timeout};
 use crate::telemetry::metrics::Rpc;
+use crate::transport::socket::Remote;
 
 /// Maximum number of commands in a message; a message with more is invalid.
 const MESSAGE_COMMANDS_MAX: usize = 4096;
@@ -76,9 +76,13 @@ impl Service {
         // It may hold large commands, which take long on a narrow link.
         let first = first_message(&mut requests, DEADLINE_MAX).await?;
         self.admit(Rpc::Propose, at, first.caller.as_ref()).await?;
+
+        let service = self.clone();
+        let requests = stream::iter([Ok(first)]).chain(requests);
+        let requests = requests.map(move |request| service.admit_commands(at, request?));
         let proposals = ProposalStream {
             proposer: Arc::clone(&self.proposer),
-            requests: stream::iter([Ok(first)]).chain(requests),
+            requests,
             has_ended: false,
             pending: VecDeque::new(),
             next_sweep: Instant::now() + SWEEP_INTERVAL,
@@ -88,6 +92,19 @@ impl Service {
             let replies = proposals.next().await?;
             Some((replies, proposals))
         })))
+    }
+
+    /// Refuses a message with a command that the caller's certificate does not allow.
+    fn admit_commands(
+        &self,
+        from: Remote,
+        request: ProposeStreamRequest,
+    ) -> Result<ProposeStreamRequest, Status> {
+        let mut commands = request.commands.iter().filter_map(|tagged| tagged.command.as_ref());
+        if !from.has_member_rights && commands.any(|it| self.proposer.is_for_members(it)) {
+            return Err(self.refuse(from, None, &CallerRejected::ClientCertificate));
+        }
+        Ok(request)
     }
 
     pub(crate) fn not_leader(&self, leader: Option<NodeId>) -> NotLeader {

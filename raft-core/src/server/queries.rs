@@ -57,7 +57,7 @@ impl QueryService for Service {
             )
         };
         let runner = self.queries.clone().ok_or_else(unsupported)?;
-        let (share, admitted) = runner.streams.admit(at).ok_or_else(|| {
+        let (share, admitted) = runner.streams.admit(at.address).ok_or_else(|| {
             let limit = runner.streams.per_connection;
             Status::resource_exhausted(format!(
                 "a connection may have at most {limit} streams of queries; share one, or raise \

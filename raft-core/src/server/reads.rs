@@ -7,8 +7,9 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use crate::consensus::refusal::NotLeading;
-use crate::server::{Remote, Service, requested_timeout};
+use crate::server::{Service, requested_timeout};
 use crate::telemetry::metrics::Rpc;
+use crate::transport::socket::Remote;
 
 impl Service {
     /// Answers a request for a read index.

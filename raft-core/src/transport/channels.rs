@@ -22,7 +22,7 @@ use tonic::transport::{Channel, Endpoint, Uri};
 
 use crate::config::{Config, TimeScale};
 use crate::runtime::tasks::TaskSet;
-use crate::transport::socket::Socket;
+use crate::transport::socket::{Remote, Socket};
 use crate::transport::{AnyConnection, CurrentCredentials, Transport};
 
 /// Flow-control window of a stream, in bytes: a gigabit link at a round trip of 100 ms.
@@ -238,7 +238,8 @@ impl Dialer {
                     .await
                     .ok_or(io::ErrorKind::ConnectionAborted)??;
                 let stream = Box::new(keepalive.watch(stream, receipts));
-                Ok::<_, io::Error>(TokioIo::new(Socket::new(stream, None, &dialer.tasks)))
+                let socket = Socket::new(stream, Remote::default(), &dialer.tasks);
+                Ok::<_, io::Error>(TokioIo::new(socket))
             }
         }))
     }

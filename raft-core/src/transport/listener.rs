@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 use crate::config::{Config, MEMBERS_MAX};
 use crate::runtime::tasks::TaskSet;
 use crate::telemetry::throttle::Throttle;
-use crate::transport::socket::Socket;
+use crate::transport::socket::{Remote, Socket};
 use crate::transport::{Acceptor, AnyConnection, CurrentCredentials};
 
 /// Share of the file descriptors for unauthenticated connections, in percent.
@@ -101,9 +101,10 @@ pub(crate) fn accept(
                 let settled = authenticate(stream, tls, || served.admit(remote.ip()));
                 let made = tokio::time::timeout(timeout.max(HANDSHAKE_MIN), settled).await;
                 match made.map_err(io::Error::from).and_then(|made| made) {
-                    Ok(stream) => {
+                    Ok((stream, has_member_rights)) => {
                         let stream = Keepalive::SERVER.watch(stream, Receipts::of_server());
-                        let socket = Socket::new(Box::new(stream), Some(remote), &tasks);
+                        let remote = Remote { address: Some(remote), has_member_rights };
+                        let socket = Socket::new(Box::new(stream), remote, &tasks);
                         let _ = ready.send(Ok(socket)).await;
                     }
                     // A peer that disconnects without sending data, such as a port check, is not
@@ -128,18 +129,20 @@ pub(crate) fn accept(
 
 /// Performs the TLS handshake, which proves that the peer has a certificate of the members'
 /// authority, and counts the connection as authenticated. Without TLS, every connection is.
+/// Also returns whether the peer has the rights of a member.
 async fn authenticate(
     mut stream: Admitted<AnyConnection>,
     tls: Option<MemberTls>,
     admit: impl FnOnce() -> Result<Slot, Full>,
-) -> io::Result<AnyConnection> {
+) -> io::Result<(AnyConnection, bool)> {
     let Some(tls) = tls else {
         stream.move_to(admit().map_err(io::Error::other)?);
-        return Ok(Box::new(stream));
+        return Ok((Box::new(stream) as AnyConnection, true));
     };
     let mut stream = tls.accept(stream).await?;
     stream.get_mut().0.move_to(admit().map_err(io::Error::other)?);
-    Ok(Box::new(stream))
+    let is_member = tls.is_member(&stream);
+    Ok((Box::new(stream) as AnyConnection, is_member))
 }
 
 fn is_farewell(error: &io::Error) -> bool {

@@ -13,21 +13,26 @@ use tonic::transport::server::Connected;
 use crate::runtime::tasks::TaskSet;
 use crate::transport::AnyConnection;
 
+/// The other end of an accepted connection. The default has the fewest rights.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Remote {
+    /// Its address; `None` if unknown.
+    pub(crate) address: Option<SocketAddr>,
+    /// Whether it has shown a member's certificate. Without TLS, every caller has these rights.
+    pub(crate) has_member_rights: bool,
+}
+
 /// A connection. Once its node has stopped, every operation fails and pending ones are woken.
 pub(crate) struct Socket {
     stream: AnyConnection,
-    remote: Option<SocketAddr>,
+    remote: Remote,
     ended: Pin<Box<WaitForCancellationFutureOwned>>,
     _alive: TaskTrackerToken,
 }
 
 impl Socket {
     /// Ties a stream to the tasks of a node.
-    pub(crate) fn new(
-        stream: AnyConnection,
-        remote: Option<SocketAddr>,
-        tasks: &TaskSet,
-    ) -> Socket {
+    pub(crate) fn new(stream: AnyConnection, remote: Remote, tasks: &TaskSet) -> Socket {
         let ended = Box::pin(tasks.ended().clone().cancelled_owned());
         Socket { stream, remote, ended, _alive: tasks.token() }
     }
@@ -92,9 +97,9 @@ impl AsyncWrite for Socket {
 }
 
 impl Connected for Socket {
-    type ConnectInfo = Option<SocketAddr>;
+    type ConnectInfo = Remote;
 
-    fn connect_info(&self) -> Option<SocketAddr> {
+    fn connect_info(&self) -> Remote {
         self.remote
     }
 }

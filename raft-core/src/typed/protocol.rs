@@ -58,6 +58,13 @@ pub trait Protocol: 'static {
     fn stored_types() -> Option<Types> {
         None
     }
+
+    /// Returns whether an encoded command needs a member's certificate. The bytes are untrusted.
+    #[doc(hidden)]
+    #[must_use]
+    fn is_for_members(_bytes: &[u8]) -> bool {
+        false
+    }
 }
 
 impl<M: StateMachine> Protocol for M {
@@ -123,6 +130,7 @@ impl TypedSupport {
             name: std::any::type_name::<P>(),
             version,
             reads_command: |version, bytes| P::read_command(version, bytes).is_ok(),
+            is_for_members: P::is_for_members,
             command_variants: variants::<P::Command>(checks_types),
             reply_variants: variants::<P::Reply>(checks_types),
             reply_checksum: reply_checksum.unwrap_or_else(Checksum::unchecked),

@@ -133,6 +133,18 @@ pub(crate) enum CallerRejected {
          compatible release"
     )]
     Anonymous(&'static str),
+    /// The caller has the certificate of a client, and has asked for what only members may do.
+    #[error(
+        "only members may do this, and the caller's certificate lacks their common DNS name; give \
+         a node the members' certificate, and let a client send only commands and queries"
+    )]
+    ClientCertificate,
+    /// The caller has the certificate of a client, and this node serves only members.
+    #[error(
+        "this port serves only members, and the caller's certificate lacks their common DNS name; \
+         call the service's own API instead"
+    )]
+    MembersOnly,
 }
 
 /// Kind of reason for which a caller is rejected ([`Event::CallerRejected`](crate::Event)), as
@@ -154,12 +166,14 @@ pub enum RejectionReason {
     Address,
     /// The protocols do not match, the call is malformed, or the caller cannot be recorded.
     Other,
+    /// The caller's certificate is not a member's, and does not allow the call.
+    Certificate,
 }
 
 impl RejectionReason {
     /// Labels of all reasons in the metric.
-    pub(crate) const LABELS: [&str; 7] =
-        ["joining", "removed", "unknown", "cluster", "identity", "address", "other"];
+    pub(crate) const LABELS: [&str; 8] =
+        ["joining", "removed", "unknown", "cluster", "identity", "address", "other", "certificate"];
 
     /// Label of the reason in the metric.
     pub(crate) fn label(self) -> &'static str {
@@ -171,6 +185,7 @@ impl RejectionReason {
             RejectionReason::Identity => "identity",
             RejectionReason::Address => "address",
             RejectionReason::Other => "other",
+            RejectionReason::Certificate => "certificate",
         }
     }
 }
@@ -205,6 +220,9 @@ impl CallerRejected {
             | CallerRejected::Types(_)
             | CallerRejected::Unremembered
             | CallerRejected::Anonymous(_) => RejectionReason::Other,
+            CallerRejected::ClientCertificate | CallerRejected::MembersOnly => {
+                RejectionReason::Certificate
+            }
         }
     }
 }

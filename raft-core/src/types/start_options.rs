@@ -8,6 +8,7 @@ use crate::types::formation_veto::FormationVeto;
 /// Each field is documented at the builder's method of the same name.
 #[derive(Clone, Debug)]
 pub(crate) struct StartOptions {
+    pub(crate) members_only: bool,
     pub(crate) never_votes: bool,
     pub(crate) no_fence: bool,
     pub(crate) no_timers: bool,
@@ -27,6 +28,7 @@ pub(crate) struct StartOptions {
 impl Default for StartOptions {
     fn default() -> StartOptions {
         StartOptions {
+            members_only: false,
             never_votes: false,
             veto_formation: None,
             no_fence: false,

@@ -30,6 +30,8 @@ pub struct TypedSupport {
     pub(crate) name: &'static str,
     pub(crate) version: u32,
     pub(crate) reads_command: fn(u32, &[u8]) -> bool,
+    /// Tells from its payload whether only a member may propose a command.
+    pub(crate) is_for_members: fn(&[u8]) -> bool,
     pub(crate) command_variants: Variants,
     pub(crate) reply_variants: Variants,
     pub(crate) reply_checksum: Checksum,

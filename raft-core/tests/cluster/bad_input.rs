@@ -8,21 +8,26 @@ use std::collections::BTreeSet;
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use futures_util::stream;
+use hyper_util::rt::TokioIo;
 use prost::Message as _;
-use raft_core::Status as NodeStatus;
 use raft_core::error::StopReason;
 use raft_core::membership::{MemberRecord, NodeId, cluster_id};
+use raft_core::{Status as NodeStatus, Tls};
+use raft_core_rpc::tls::CallerTls;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::join_reply::Result as Joining;
 use telegraph_test_support::until;
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::codegen::{Service as _, http};
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::{Channel, Endpoint, Uri};
 use tonic::{Code, Request, Status};
 
+use super::certificates::{Authority, NAME};
 use super::harness::{Cluster, TIMEOUT, steady_but};
+use super::metrics::sample;
 
 /// The protocol definition.
 const CONTRACT: &str = include_str!("../../../proto/proto/telegraph/raft.proto");
@@ -222,9 +227,17 @@ struct Field {
 
 impl Field {
     async fn prepare() -> Field {
+        Box::pin(Field::prepare_with(None)).await
+    }
+
+    async fn prepare_with(tls: Option<Tls>) -> Field {
         // A removed member learns of its removal when it misses its leader.
         let removed = 3;
-        let cluster = Cluster::formed_on_tcp(steady_but(removed)).await;
+        let cluster = Cluster::formed_on_tcp(move |config| {
+            steady_but(removed)(config);
+            config.tls.clone_from(&tls);
+        })
+        .await;
         until("everybody's record", async || {
             let known = |record: &MemberRecord| {
                 record.incarnation.is_some() && record.signing_key.is_some()
@@ -272,6 +285,20 @@ impl Field {
     async fn channel(&self, target: NodeId) -> Channel {
         let uri = format!("http://{}", self.cluster.node(target).local_addr());
         Endpoint::from_shared(uri).unwrap().connect().await.unwrap()
+    }
+
+    async fn channel_with(&self, target: NodeId, tls: &Tls) -> Channel {
+        let address = self.cluster.node(target).local_addr();
+        let tls = CallerTls::new(tls).unwrap();
+        let dial = tower::service_fn(move |_: Uri| {
+            let tls = tls.clone();
+            async move {
+                let stream = TcpStream::connect(address).await.unwrap();
+                stream.set_nodelay(true).unwrap();
+                tls.connect(stream).await.map(TokioIo::new)
+            }
+        });
+        Box::pin(Endpoint::from_static("http://member").connect_with_connector(dial)).await.unwrap()
     }
 
     /// Returns the state that must not change: the status of the nodes and the commands they hold.
@@ -346,6 +373,11 @@ fn refused(rpc: &str, outcome: &Replies) -> bool {
         }
         Ok(_) => false,
     }
+}
+
+/// Returns whether a call was refused for the caller's certificate.
+fn denied(outcome: &Replies) -> bool {
+    outcome.as_ref().is_err_and(|status| status.code() == Code::PermissionDenied)
 }
 
 /// Returns whether a call was answered, or refused with a code that describes the fault.
@@ -462,6 +494,70 @@ async fn no_call_is_answered_to_a_stranger() {
         }
     }
     field.is_unharmed(&before).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_certificate_of_the_authority_opens_only_the_calls_of_a_client() {
+    let authority = Authority::new();
+    let field = Field::prepare_with(Some(authority.sign(NAME))).await;
+    let before = field.digest();
+    for target in field.cluster.running() {
+        let member = field.channel_with(target, &authority.sign(NAME)).await;
+        let printer = field.channel_with(target, &authority.sign("printer.example")).await;
+        let as_member = field.world(target);
+        let caller = as_member.caller.clone().unwrap();
+        let claiming = |caller| World { caller: Some(caller), ..as_member.clone() };
+        let as_new_node = claiming(proto::Caller { cluster_id: Bytes::new(), ..caller.clone() });
+        let as_client = claiming(proto::Caller { from_node_id: 0, ..caller });
+
+        for row in &ROWS {
+            let outcome = call(&member, row.rpc, vec![(row.message)(&as_member)]).await;
+            assert!(settled(&outcome), "{} by a member: {outcome:?}", row.rpc);
+            for (claim, world, is_open) in [
+                ("a member", &as_member, false),
+                ("a new node", &as_new_node, false),
+                ("a client", &as_client, row.for_guests),
+            ] {
+                let outcome = call(&printer, row.rpc, vec![(row.message)(world)]).await;
+                let is_right = if is_open { outcome.is_ok() } else { denied(&outcome) };
+                assert!(is_right, "{} as {claim}: {outcome:?}", row.rpc);
+            }
+        }
+        assert!(denied(&call(&printer, "CallOfALaterRelease", Vec::new()).await));
+
+        // The engine's entries are refused also after a first message that was admitted.
+        for entry in entries_of_the_engine() {
+            let first =
+                proto::ProposeStreamRequest { commands: vec![], ..as_client.propose_stream() };
+            let alone = proto::ProposeStreamRequest { commands: vec![entry], ..first.clone() };
+            let later = vec![first.encode_to_vec(), alone.encode_to_vec()];
+            for messages in [vec![alone.encode_to_vec()], later] {
+                let outcome = call(&printer, "ProposeStream", messages).await;
+                assert!(denied(&outcome), "{alone:?}: {outcome:?}");
+            }
+        }
+        let refused = "raft_refused_callers_total{reason=\"certificate\"}";
+        assert!(sample(&field.cluster, target, refused) > 0.0);
+    }
+    field.is_unharmed(&before).await;
+}
+
+/// Returns each entry that changes a setting of the engine.
+fn entries_of_the_engine() -> [proto::TaggedCommand; 4] {
+    let plain = || proto::Session { client_id: vec![0; 16].into(), ..Default::default() };
+    let sessions = [
+        proto::Session {
+            key_limits: Some(proto::KeyLimits { keys: 1, keep_seconds: 1 }),
+            ..plain()
+        },
+        proto::Session { accepts_clock: true, ..plain() },
+        proto::Session { enables_strict_mode: true, ..plain() },
+        proto::Session { enables_rules: 2, ..plain() },
+    ];
+    sessions.map(|session| {
+        let command = proto::Command { version: 1, session: Some(session), ..Default::default() };
+        proto::TaggedCommand { tag: 1, command: Some(command), ..Default::default() }
+    })
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
-/// TLS credentials of a member or a client. A peer is trusted if this authority signed its
-/// certificate.
+/// TLS credentials of a member or a client. A certificate that this authority has signed is a
+/// member's if it is valid for `server_name`, and otherwise a remote client's.
 ///
 /// Credentials from [`Tls::from_files`] are renewed by replacing the files: members and clients
 /// check for newer ones while they run. Credentials created from bytes are never reloaded.

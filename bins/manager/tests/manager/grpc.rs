@@ -23,13 +23,15 @@ const OUT_OF_RANGE: u16 = 11;
 const UNIMPLEMENTED: u16 = 12;
 const INTERNAL: u16 = 13;
 
-/// Returns the methods that are served besides consensus, as `/package.Service/Method`.
-fn methods() -> Vec<String> {
+/// Packages of the services besides consensus.
+const OWN_PACKAGES: [&str; 2] = ["telegraph.identity.v1", "telegraph.admin.v1"];
+
+/// Returns the health check and the methods of some packages, as `/package.Service/Method`.
+fn methods(is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
     let set = FileDescriptorSet::decode(telegraph_proto::DESCRIPTORS).unwrap();
     let mut methods = vec!["/grpc.health.v1.Health/Check".to_owned()];
     for file in set.file {
-        // The methods of consensus have their own table in raft-core.
-        if !["telegraph.identity.v1", "telegraph.admin.v1"].contains(&file.package()) {
+        if !is_wanted(file.package()) {
             continue;
         }
         for service in &file.service {
@@ -199,7 +201,14 @@ async fn each_method_refuses_strangers_and_bad_messages_and_changes_nothing() {
     let foreign = generate_authority().unwrap().issue(&[]).unwrap();
     let (member, foreign, nobody) = (grpc(Some(&member)), grpc(Some(&foreign)), grpc(None));
     let before = server.manager.reader().digest().unwrap();
-    for method in methods() {
+    // Another certificate of the same authority opens no method at all.
+    let printer = grpc(Some(&environment.authority.issue_client("printer").unwrap()));
+    for method in methods(|_| true) {
+        let (status, _) = call(&printer, &base, &method, Vec::new()).await.unwrap();
+        assert_eq!(status, PERMISSION_DENIED, "{method}");
+    }
+    // The methods of consensus have their own table in raft-core.
+    for method in methods(|package| OWN_PACKAGES.contains(&package)) {
         let messages = messages(&method, &good);
         for (stranger, who) in [(&foreign, "a foreign authority's"), (&nobody, "no certificate")] {
             let refused = call(stranger, &base, &method, frame(&messages[0].1)).await;

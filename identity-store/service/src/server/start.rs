@@ -83,7 +83,7 @@ pub(super) fn node(
 ) -> NodeBuilder {
     let readable_version = Command::NEWEST_VERSION;
     let node = NodeBuilder::from(raft_core::Config { readable_version, ..config.node.clone() });
-    let node = node.no_fence(exposure.no_fence);
+    let node = node.members_only(true).no_fence(exposure.no_fence);
     let node = node.never_votes(exposure.never_votes).keep_log_bytes(backups.keep_log_bytes());
     if exposure.forms_beside_backups { node } else { backups.wait_for_restore(node, PROGRAM) }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use raft_core_ops::certs::Files;
-use raft_core_ops::commands::certs::{print_recipients, renew, rotate};
+use raft_core_ops::commands::certs::{client, print_recipients, renew, rotate};
 use raft_core_ops::program::Program;
 
 #[derive(Subcommand)]
@@ -13,6 +13,14 @@ pub(crate) enum CertsCommand {
     Init(Issue),
     /// Replace the nodes' certificate. It keeps its names, and gains those of --host.
     Renew(Issue),
+    /// Issue or replace the certificate of a program that calls embedded nodes with
+    /// raft-core-client. It allows commands and queries. Callers of an HTTP API need none.
+    Client {
+        /// Name of the client. Its files are client-NAME.pem and client-NAME.key.
+        name: String,
+        #[command(flatten)]
+        files: Directory,
+    },
     /// Replace the CA in three steps. Each call takes the next one.
     Rotate {
         #[command(flatten)]
@@ -44,6 +52,7 @@ impl CertsCommand {
                 Ok(files.initialise(&host).map(|()| print_recipients(&files))?)
             }
             Self::Renew(Issue { files, host }) => renew(&Files::of(program, &files.dir), &host),
+            Self::Client { name, files } => client(&Files::of(program, &files.dir), &name),
             Self::Rotate { files, .. } => {
                 rotate(&Files::of(program, &files.dir), "Give it to all clients too.")
             }

@@ -25,7 +25,7 @@ pub(super) const IGNORED: &str = "ignored:";
 
 #[derive(Subcommand)]
 pub(crate) enum CommonCommand<F: ServeFlags> {
-    /// Create and renew the certificates of the nodes.
+    /// Create and renew the certificates of the nodes and of remote clients.
     #[command(subcommand)]
     Certs(CertsCommand),
     /// Show all nodes, their roles and their problems.

@@ -26,6 +26,7 @@ mod program;
 mod quotas;
 mod recovery;
 mod releases;
+mod remote_clients;
 mod retries;
 mod rights;
 mod settings;

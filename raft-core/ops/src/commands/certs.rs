@@ -24,6 +24,14 @@ pub fn renew(files: &Files, hosts: &[String]) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Issues the certificate of a remote client.
+pub fn client(files: &Files, name: &str) -> anyhow::Result<()> {
+    let [cert, key] = files.issue_client(name)?;
+    line(&format!("{}  for {name}, with {}", cert.display(), files.ca.display()));
+    line(&format!("{}  for {name}, and nobody else", key.display()));
+    Ok(())
+}
+
 /// Takes the next step of a rotation. `for_clients` tells how clients get a changed `ca.pem`.
 pub fn rotate(files: &Files, for_clients: &str) -> anyhow::Result<()> {
     let noun = files.program.noun;

@@ -2,13 +2,17 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::time::Duration;
 
-use raft_core::command::KeyedRequest;
+use raft_core::command::{KeyedRequest, codec};
 use raft_core::error::{CommandError, ProposeError, StartError};
 use raft_core::membership::Member;
 use raft_core::offline::restore::{Restore, restore};
-use raft_core::{Context, Node, NodeBuilder, Position, ReadLevel};
+use raft_core::{Context, Node, NodeBuilder, Position, ReadLevel, Tls};
+use raft_core_client::discovery::Discovery;
+use raft_core_client::{Client, ClientConfig};
+use raft_core_host::embedded::{Operator, Settings};
 use raft_core_sqlite::{Error, Input, Rejected, SqliteMachine, SqliteNode, Store};
 use rusqlite::{Connection, Transaction, ffi};
 use serde::{Deserialize, Serialize};
@@ -16,7 +20,7 @@ use telegraph_test_support::{PATIENCE, free_address, retry, until};
 use tempfile::TempDir;
 
 use crate::outside::set_back;
-use crate::script::{assert_fails, query};
+use crate::script::{assert_fails, migration, query};
 
 const MIGRATIONS: [&str; 3] = [
     "CREATE TABLE members (id INTEGER PRIMARY KEY, name UNIQUE)",
@@ -126,6 +130,41 @@ async fn a_retry_may_have_another_seed_but_not_another_command() {
         join("may").await,
         Err(CommandError::Propose(ProposeError::KeyReused { .. }))
     ));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clients_certificate_proposes_commands_but_no_migration() {
+    let site = Site::of(1);
+    let certs = site.path("certs");
+    let directory = format!("--dir={}", certs.display());
+    for words in [vec!["certs", "init"], vec!["certs", "client", "till"]] {
+        let line = words.into_iter().chain([directory.as_str()]);
+        let ended = Box::pin(Operator::new("club").run_with(&Settings::default(), line)).await;
+        assert_eq!(ended, ExitCode::SUCCESS);
+    }
+    let tls = |name: &str| {
+        let file = |extension: &str| certs.join(name).with_extension(extension);
+        Tls::from_files(certs.join("ca.pem"), file("pem"), file("key"), "club").unwrap()
+    };
+
+    let builder = site.builder(1).tls(tls("node"));
+    let node = Store::<Club<1>>::start(builder, site.path("1.db")).await.unwrap();
+    node.node().bootstrap().await.unwrap();
+    until("it is ready", async || node.readiness().is_ok()).await;
+    let discovery = Discovery::fixed([site.addresses[0].to_string()]);
+    let config = ClientConfig { discovery, tls: Some(tls("client-till")), ..Default::default() };
+    let client = Box::pin(Client::connect(config, PATIENCE)).await.unwrap();
+
+    // The number of a variant can also be written with more bytes than it needs.
+    let plain = migration(1, "DROP TABLE members").encode();
+    let padded = raft_core::Command::new([&[0x82_u8, 0][..], &plain.payload[1..]].concat());
+    for command in [plain, padded] {
+        assert_fails(client.propose(command, PATIENCE).await, "only members may");
+    }
+
+    let ada = codec::encode(&Input::<Command>::from(Command::Join("ada".into()))).unwrap();
+    client.propose_once("ada", raft_core::Command::new(ada), PATIENCE).await.unwrap();
+    assert_eq!(ask(&node, "SELECT name FROM members").await, "ada");
 }
 
 #[tokio::test(flavor = "multi_thread")]

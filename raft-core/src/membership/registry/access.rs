@@ -1,5 +1,5 @@
-//! Table of the callers that may make each call. TLS has proved before that a caller holds a
-//! certificate of the cluster.
+//! Table of the callers that may make each call. A caller that claims to be a node has shown a
+//! member's certificate before.
 
 use telegraph_proto::raft::Caller;
 
