@@ -78,7 +78,7 @@ pub(crate) fn router<S: Service>(
         };
         router = router.route(path, route.fallback(other).layer(guarded(access)));
     }
-    for (routes, access) in [(private, Access::AnyToken), (public, Access::Public)] {
+    for (routes, access) in [(private, Access::Application), (public, Access::Public)] {
         // A fallback of the application would have no clear owner among the two.
         router = router.merge(routes.layer(guarded(access)).reset_fallback());
     }

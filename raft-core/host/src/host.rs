@@ -103,8 +103,9 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
         self
     }
 
-    /// Adds routes that need a valid token, of any scope. Their handlers can extract a
-    /// [`Call`](crate::Call) or `Extension<Caller>`, and have the same limits as the host's.
+    /// Adds routes that need a valid token, other than one with only the scope `metrics`. Their
+    /// handlers have the same limits as the host's. They can extract a [`Call`](crate::Call), which
+    /// checks the caller's rights. One that uses the node itself must check `Extension<Caller>`.
     ///
     /// `routes` may also spawn tasks, which end with the node. It runs again if the node has to
     /// rejoin its cluster.
@@ -138,7 +139,8 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
         self
     }
 
-    /// Adds scopes that `token add --allow` can grant. Check them with [`Caller::has_scope`].
+    /// Adds scopes that `token add --allow` can grant. Check them with [`Caller::has_scope`], or in
+    /// a handler with [`Call::require_scope`](crate::Call::require_scope).
     ///
     /// # Panics
     /// Unless each has only lower-case letters, digits and the characters `-`, `_`, `.` and `:`.
@@ -165,8 +167,10 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
     }
 
     /// Decides whether a caller may send a command to `/v1/commands` or through a
-    /// [`Call`](crate::Call), which otherwise accept all. Use it also to keep out internal
-    /// commands, such as those of timers. A command must pass every function that was added.
+    /// [`Call`](crate::Call). Use it also to keep out internal commands, such as those of timers. A
+    /// command must pass every function that was added.
+    ///
+    /// A `Call` then needs no scope `commands`, so check here what a caller must have.
     pub fn authorize(
         mut self,
         allows: impl Fn(&Caller, &CommandOf<S>) -> bool + Send + Sync + 'static,
@@ -175,7 +179,8 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
         self
     }
 
-    /// Works like [`authorize`](HostBuilder::authorize), for queries.
+    /// Works like [`authorize`](HostBuilder::authorize), for queries. It closes the change feed,
+    /// unless the service also has [`filter_changes`](HostBuilder::filter_changes).
     pub fn authorize_query(
         mut self,
         allows: impl Fn(&Caller, &S::Query) -> bool + Send + Sync + 'static,
@@ -186,6 +191,9 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
 
     /// Decides whether a caller's feed has a change. `shows` may first remove from its `command`
     /// and `reply` what that caller must not see. A change must pass every function that was added.
+    ///
+    /// It closes the queries, unless the service also has
+    /// [`authorize_query`](HostBuilder::authorize_query).
     pub fn filter_changes(
         mut self,
         shows: impl Fn(&Caller, &mut ChangeOf<S>) -> bool + Send + Sync + 'static,

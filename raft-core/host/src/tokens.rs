@@ -47,6 +47,11 @@ impl Caller {
         self.scopes().split(',').any(|own| own == scope)
     }
 
+    /// Returns whether `metrics` is the token's only scope.
+    pub(crate) fn is_only_for_metrics(&self) -> bool {
+        self.has_scope("metrics") && words(self.scopes()).all(|scope| scope == "metrics")
+    }
+
     /// Returns whether this caller has the name and all scopes of another.
     pub(crate) fn covers(&self, other: &Caller) -> bool {
         Arc::ptr_eq(&self.0, &other.0)

@@ -109,7 +109,7 @@ async fn each_route_opens_only_for_its_scope() {
         (Method::GET, "/v1/changes", json!(0), "changes"),
         (Method::GET, "/metrics", json!(0), "metrics"),
         (Method::GET, "/openapi.json", json!(0), "any"),
-        (Method::GET, "/who", json!(0), "any"),
+        (Method::GET, "/who", json!(0), "not metrics"),
         (Method::GET, "/motto", json!(0), "none"),
         (Method::GET, "/livez", json!(0), "none"),
         (Method::GET, "/readyz", json!(0), "none"),
@@ -118,6 +118,8 @@ async fn each_route_opens_only_for_its_scope() {
             let expected = match (needs, *scope) {
                 ("none", _) => 200,
                 (_, "") => 401,
+                ("not metrics", "metrics") => 403,
+                ("not metrics", _) => 200,
                 _ if needs == "any" || needs == *scope => 200,
                 _ => 403,
             };

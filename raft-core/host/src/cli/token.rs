@@ -14,7 +14,7 @@ pub(super) enum TokenCommand {
     Add {
         /// Name of the caller.
         name: String,
-        /// What the token may do, separated by commas. Every token opens the application's routes.
+        /// What the token may do, separated by commas.
         #[arg(long, value_name = "SCOPES", value_delimiter = ',')]
         allow: Vec<String>,
         /// Give a known caller another token, by default with the same scopes. Once it uses that,

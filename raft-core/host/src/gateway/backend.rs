@@ -6,6 +6,7 @@ use raft_core::command::codec::{self, Variants};
 use raft_core::command::schema::Checksum;
 
 use crate::gateway::body::UnknownFields;
+use crate::gateway::exchange::{Exchange, require_scope};
 use crate::gateway::problem::{Kind, Problem};
 use crate::service::{ChangeOf, CommandOf, Service};
 use crate::tokens::Caller;
@@ -13,7 +14,8 @@ use crate::tokens::Caller;
 type Allows<T> = Arc<dyn Fn(&Caller, &T) -> bool + Send + Sync>;
 type Shows<T> = Arc<dyn Fn(&Caller, &mut T) -> bool + Send + Sync>;
 
-/// A command, query or change must pass all functions of its kind.
+/// A command, query or change must pass all functions of its kind. A kind without any needs its
+/// scope instead, and a way to read without any is closed if the other way has one.
 pub(crate) struct Rights<S: Service> {
     pub(crate) commands: Vec<Allows<CommandOf<S>>>,
     pub(crate) queries: Vec<Allows<S::Query>>,
@@ -44,19 +46,21 @@ impl<S: Service> Backend<S> {
 
     pub(super) fn encode_command(
         &self,
-        caller: &Caller,
+        exchange: &Exchange,
         command: &CommandOf<S>,
     ) -> Result<raft_core::Command, Problem> {
-        check(&self.rights.commands, caller, command, "command")?;
+        admit(exchange, "commands", !self.rights.commands.is_empty())?;
+        check(&self.rights.commands, &exchange.caller, command, "command")?;
         Ok(self.node.encode(command)?)
     }
 
     pub(super) fn encode_query(
         &self,
-        caller: &Caller,
+        exchange: &Exchange,
         query: &S::Query,
     ) -> Result<Vec<u8>, Problem> {
-        check(&self.rights.queries, caller, query, "query")?;
+        self.admit_read(exchange, "queries", "authorize_query", !self.rights.queries.is_empty())?;
+        check(&self.rights.queries, &exchange.caller, query, "query")?;
         let bytes = self.query_variants.encode(query);
         let bytes = bytes.map_err(|error| {
             Kind::Unprocessable.because(format!("failed to encode the query: {error}"))
@@ -67,10 +71,46 @@ impl<S: Service> Backend<S> {
             .ok_or_else(|| Kind::BadRequest.because("the query is nested too deeply"))
     }
 
+    pub(super) fn admit_feed(&self, exchange: &Exchange) -> Result<(), Problem> {
+        self.admit_read(exchange, "changes", "filter_changes", !self.rights.changes.is_empty())
+    }
+
+    /// Admits a handler's own read of the state, which none of the functions can judge.
+    pub(super) fn admit_direct_read(&self, exchange: &Exchange) -> Result<(), Problem> {
+        let has_passed_scope = exchange.progress().has_passed_scope;
+        self.admit_read(exchange, "queries", "require_scope", has_passed_scope)
+    }
+
     /// Reduces a change to what the caller may see. Returns `false` if that is nothing.
     pub(super) fn shows(&self, caller: &Caller, change: &mut ChangeOf<S>) -> bool {
         self.rights.changes.iter().all(|shows| shows(caller, change))
     }
+
+    /// Admits a way to read. `method` is how an application gives it a rule.
+    fn admit_read(
+        &self,
+        exchange: &Exchange,
+        scope: &str,
+        method: &str,
+        has_rule: bool,
+    ) -> Result<(), Problem> {
+        let restricts_reads = !self.rights.queries.is_empty() || !self.rights.changes.is_empty();
+        if restricts_reads && !has_rule {
+            return Err(Kind::Forbidden.because(format!(
+                "this service restricts what callers read, and has no rule for this way to read; \
+                 its program must call `{method}`"
+            )));
+        }
+        admit(exchange, scope, has_rule)
+    }
+}
+
+/// Requires a scope, unless the application decides itself: by a rule, or in the handler.
+fn admit(exchange: &Exchange, scope: &str, has_rule: bool) -> Result<(), Problem> {
+    if has_rule || exchange.progress().has_passed_scope {
+        return Ok(());
+    }
+    require_scope(&exchange.caller, scope)
 }
 
 fn check<T>(rules: &[Allows<T>], caller: &Caller, value: &T, noun: &str) -> Result<(), Problem> {

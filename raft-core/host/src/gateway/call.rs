@@ -34,7 +34,8 @@ pub(super) const COMMANDS_PATH: &str = "/v1/commands";
 /// See [Tenants and workers](crate::tenants).
 ///
 /// Its methods work like the host's routes, and obey `authorize`, `authorize_query` and
-/// `filter_changes`. They need no scope, so a token can be confined to your routes.
+/// `filter_changes`. Where the service lacks that function, they need the scope `commands`,
+/// `queries` or `changes`, unless the handler has passed [`require_scope`](Call::require_scope).
 pub struct Call<S: Service> {
     backend: Arc<Backend<S>>,
     exchange: Arc<Exchange>,
@@ -51,9 +52,12 @@ impl<S: Service> Call<S> {
         &self.exchange.caller
     }
 
-    /// Fails with status 403 unless the token has a scope.
+    /// Fails with status 403 unless the token has a scope. Once this has passed, the request needs
+    /// none of the host's scopes, so a token can be confined to your routes.
     pub fn require_scope(&self, scope: &str) -> Result<(), Problem> {
-        require_scope(self.caller(), scope)
+        require_scope(self.caller(), scope)?;
+        self.exchange.progress().has_passed_scope = true;
+        Ok(())
     }
 
     /// Decodes the body.
@@ -102,7 +106,7 @@ impl<S: Service> Call<S> {
         &'a self,
         query: &S::Query,
     ) -> impl Future<Output = Result<Answered<S::Found>, Problem>> + Send + use<'a, S> {
-        let query = self.backend.encode_query(self.caller(), query);
+        let query = self.backend.encode_query(&self.exchange, query);
         async { self.question(query?).await?.answer(self.parameters()?).await }
     }
 
@@ -118,7 +122,7 @@ impl<S: Service> Call<S> {
         limit: Duration,
         is_awaited: F,
     ) -> impl Future<Output = Result<Answered<S::Found>, Problem>> + Send + use<'a, S, F> {
-        let query = self.backend.encode_query(self.caller(), query);
+        let query = self.backend.encode_query(&self.exchange, query);
         async move { Box::pin(self.question(query?).await?.wait_until(limit, is_awaited)).await }
     }
 
@@ -129,8 +133,12 @@ impl<S: Service> Call<S> {
     }
 
     /// Returns the read level that the URL asks for, if you read the state without a query.
+    ///
+    /// It needs the scope `queries`, or [`require_scope`](Call::require_scope). In a service with
+    /// `authorize_query` or `filter_changes`, only the latter will do.
     pub async fn read_level(&self) -> Result<ReadLevel, Problem> {
-        self.parameters::<Level>()?.resolve(&self.exchange.gateway).await
+        self.backend.admit_direct_read(&self.exchange)?;
+        self.level().await
     }
 
     /// Returns the value of `--request-timeout`.
@@ -160,8 +168,12 @@ impl<S: Service> Call<S> {
         }
     }
 
+    async fn level(&self) -> Result<ReadLevel, Problem> {
+        self.parameters::<Level>()?.resolve(&self.exchange.gateway).await
+    }
+
     async fn question(&self, query: Vec<u8>) -> Result<Question<'_>, Problem> {
-        let level = self.read_level().await?;
+        let level = self.level().await?;
         Ok(Question {
             exchange: &self.exchange,
             query: query.into(),

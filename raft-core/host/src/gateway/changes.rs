@@ -48,6 +48,7 @@ pub(super) async fn changes<S: Service>(
     start: Start,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
+    backend.admit_feed(&exchange)?;
     exchange.move_to(Pool::Feeds)?;
     let gateway = &exchange.gateway;
     let node = &gateway.replica.node;

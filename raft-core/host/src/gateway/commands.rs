@@ -30,8 +30,8 @@ impl<S: Service> Backend<S> {
         request: Option<KeyedRequest>,
         is_whole_request: bool,
     ) -> Result<Answered<ReplyOf<S>>, Problem> {
-        let Exchange { gateway, caller, .. } = exchange;
-        let command = self.encode_command(caller, command)?;
+        let gateway = &exchange.gateway;
+        let command = self.encode_command(exchange, command)?;
         // The engine would let the command wait until its timeout, and give no reason.
         gateway.replica.takes_writes().map_err(|why| Kind::Unavailable.because(why))?;
         let node = &gateway.replica.node;

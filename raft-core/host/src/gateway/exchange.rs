@@ -38,6 +38,8 @@ pub(super) struct Progress {
     pub(super) commands_without_effect: u32,
     /// The first failure of a command with a key.
     pub(super) failure: Option<Problem>,
+    /// Whether the handler has required a scope that the token has.
+    pub(super) has_passed_scope: bool,
     /// End of its longest wait.
     waits_until: Instant,
 }
@@ -58,6 +60,7 @@ impl Exchange {
             commands: 0,
             failure: None,
             commands_without_effect: 0,
+            has_passed_scope: false,
             waits_until: Instant::now(),
         };
         Ok(Arc::new(Exchange {

@@ -42,6 +42,8 @@ pub(super) enum Access {
     Metrics,
     Public,
     AnyToken,
+    /// Any token but one that is only for `metrics`. A `Call` checks the further rights.
+    Application,
     Scope(&'static str),
 }
 
@@ -180,12 +182,17 @@ impl Passage {
                 return Ok(());
             }
             Access::Metrics => Some("metrics"),
-            Access::AnyToken => None,
+            Access::AnyToken | Access::Application => None,
             Access::Scope(scope) => Some(scope),
         };
         let caller = authenticate(gateway, &head.headers)?;
         self.visit.caller = Some(caller.clone());
         scope.map_or(Ok(()), |scope| require_scope(&caller, scope))?;
+        if access == Access::Application && caller.is_only_for_metrics() {
+            return Err(Kind::Forbidden.because(
+                "the token has only the scope `metrics`; ask the operator for another token",
+            ));
+        }
         let mut parameters = head.uri.query().unwrap_or_default().split('&');
         let pool = match access {
             Access::Metrics => {

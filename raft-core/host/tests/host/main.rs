@@ -29,6 +29,7 @@ mod releases;
 mod remote_clients;
 mod retries;
 mod rights;
+mod scopes;
 mod settings;
 mod support;
 mod tenants;
