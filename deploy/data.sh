@@ -418,7 +418,7 @@ check_bucket() {
 }
 
 recover() {
-  local copy=/backups/recovery-$now.backup
+  local copy=/backups/recovery-$now.backup plain=none
   check_no_restore
   check_all_hosts
   choose_survivor --for-recovery
@@ -428,13 +428,15 @@ recover() {
   stop_managers
   # Only now can the logs be read to their ends.
   choose_survivor --for-recovery
-  back_up_survivor "$copy"
+  # 0.1.4 writes a plain copy anywhere, and does not know the word that asks for one.
+  [[ $(version_of "$tool") != *' 0.1.'* ]] || plain=''
+  back_up_survivor "$copy" "$plain"
   file=$(host_name "$holder"):$copy
   sender=("$holder")
   replace_cluster "$copy"
   echo "This new cluster has replaced $cluster."
   # This copy could not be encrypted, because no host could have opened it.
-  [[ -z ${TELEGRAPH_BACKUP_RECIPIENTS:-} ]] || job "$holder" --mount "$(backups_mount)" "$tool" volume discard "$copy"
+  [[ ${TELEGRAPH_BACKUP_RECIPIENTS:-none} == none ]] || job "$holder" --mount "$(backups_mount)" "$tool" volume discard "$copy"
 }
 
 set_aside() {

@@ -3,7 +3,7 @@
 # relay. Run it as root on a machine with systemd. Packages install it as telegraph-setup.
 #
 #   setup.sh HOST [--port PORT] [--relay-port PORT] [--programs DIR] [--restore FILE|DIR|URL [--identity FILE|-]]
-#            [--backup-url s3://BUCKET/PREFIX|off] [--s3 FILE] [--backup-recipients AGE_KEY,...|off]
+#            [--backup-url s3://BUCKET/PREFIX|off] [--s3 FILE] [--backup-recipients AGE_KEY,...|none|off]
 #            [--backup-log-every TIME|off] [--before MOMENT|--until MOMENT|--latest] [--past NUMBER]
 #   setup.sh --uninstall
 #
@@ -14,6 +14,7 @@
 # copy of /etc/telegraph and no accounts.
 # --backup-url uploads the backups, with the AWS variables in the file of --s3.
 # --backup-recipients encrypts them. A restore then needs --identity, the private key, which is not stored.
+# An empty bucket needs that option, with `none` for plain backups.
 # --backup-log-every archives the log too. With --before, --until or --latest, --restore goes on through it.
 # --uninstall removes what this command has installed, and keeps keys, accounts, settings and backups.
 [ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
@@ -303,7 +304,7 @@ while (($#)); do
     --restore) backup=${2:?--restore needs a file or an s3:// URL}; shift ;;
     --identity) identity=${2:?--identity needs the file with your age key}; shift ;;
     --backup-url) url=${2:?--backup-url needs s3://BUCKET/PREFIX or off}; shift ;;
-    --backup-recipients) recipients=${2:?--backup-recipients needs age keys or off}; shift ;;
+    --backup-recipients) recipients=${2:?--backup-recipients needs age keys, none or off}; shift ;;
     --backup-log-every) log_every=${2:?--backup-log-every needs a time such as 10s, or off}; shift ;;
     --past) moment+=("$1=${2:?--past needs a number}"); shift ;;
     --before | --until) moment+=("$1=${2:?$1 needs a position, or a time with its zone}"); shift ;;
@@ -338,6 +339,8 @@ grant_access
 start_services
 telegraph-manager roster renew --config "$config" "${authority[@]}" --unattended --wait 1m >/dev/null ||
   echo "The roster was not renewed. 'telegraph-manager status --config $config' says if it needs to be." >&2
+[[ -z $url$recipients ]] || telegraph-manager backup --scheduled --config "$config" >/dev/null ||
+  echo "warning: the manager serves, but these backups fail until you correct that." >&2
 link=$(telegraph-manager account invite --config "$config" --link --reason set-up)
 url=$(sed -n 's/^backup-url *= *"\(.*\)".*/\1/p' "$config")
 copied="them and $etc"

@@ -3,7 +3,7 @@
 #
 #   deploy/up.sh [--stack FILE] [--managers NUMBER] [--no-people] [--registration open|invite|closed]
 #                [--publish PORT] [--address HOST[:PORT],...|off] [--relay HOST[:PORT],...|off] [--force]
-#                [--backup-url s3://BUCKET/PREFIX|off] [--s3 FILE] [--backup-recipients AGE_KEY,...|off]
+#                [--backup-url s3://BUCKET/PREFIX|off] [--s3 FILE] [--backup-recipients AGE_KEY,...|none|off]
 #                [--backup-log-every TIME|off]
 #
 # Creates what is missing: a Swarm, the images, a certificate authority. If there are several hosts,
@@ -17,7 +17,8 @@
 #                 7443). With the names of several hosts, every host runs one.
 # --address       is where people reach the published port, for their links; by default at the relays.
 # --backup-url    uploads the scheduled backups, with the AWS variables in the file of --s3.
-# --backup-recipients  encrypts all backups to these public keys (docs/operating/backups.md).
+# --backup-recipients  encrypts all backups to these public keys (docs/operating/backups.md). An empty
+#                 bucket needs such keys, or `none` for plain backups.
 # --backup-log-every   archives the log between the backups, so that any moment can be restored.
 # --force         changes all zones at once and without checks, although that may cost the quorum. It
 #                 also starts the abandoned data of a host that has returned.
@@ -37,7 +38,7 @@ while (($#)); do
     --force) is_forced=yes ;;
     --registration) export TELEGRAPH_REGISTRATION=${2:?--registration needs open, invite or closed}; shift ;;
     --backup-url) export TELEGRAPH_BACKUP_URL=${2:?--backup-url needs s3://BUCKET/PREFIX or off}; shift ;;
-    --backup-recipients) export TELEGRAPH_BACKUP_RECIPIENTS=${2:?--backup-recipients needs age keys or off}; shift ;;
+    --backup-recipients) export TELEGRAPH_BACKUP_RECIPIENTS=${2:?--backup-recipients needs age keys, none or off}; shift ;;
     --backup-log-every) export TELEGRAPH_BACKUP_LOG_EVERY=${2:?--backup-log-every needs a time such as 10s, or off}; shift ;;
     --s3) s3_file=${2:?--s3 needs a file}; shift ;;
     --managers)

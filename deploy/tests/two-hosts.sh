@@ -62,7 +62,7 @@ step_pair() {
   add_host b a old
   TELEGRAPH_TAG=old TELEGRAPH_MAX_ROUND_TRIP=1s on a \
     "deploy/up.sh --stack deploy/stack.yml --no-people --registration invite --publish 8000 --address ${addresses%,*} \
-    --backup-url s3://backups/pair --s3 $work/s3.env --backup-log-every 2s"
+    --backup-url s3://backups/pair --s3 $work/s3.env --backup-recipients none --backup-log-every 2s"
   cp -r "$lab/a/deploy/created/telegraph/certs" "$work/copy"
   give_certificates b
   serves_guest b guest1

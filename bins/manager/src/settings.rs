@@ -211,7 +211,8 @@ pub(crate) struct Settings {
     /// share it.
     #[arg(long, env = "TELEGRAPH_BACKUP_URL", value_name = "URL")]
     pub(crate) backup_url: Option<String>,
-    /// Encrypt all backups to these public keys from `age-keygen`, separated by commas.
+    /// Encrypt all backups to these public keys from `age-keygen`, separated by commas. An empty
+    /// bucket needs such keys, or `none` for plain backups.
     #[arg(long, env = "TELEGRAPH_BACKUP_RECIPIENTS", value_name = "PUBLIC_KEYS")]
     #[arg(value_delimiter = ',')]
     #[serde(deserialize_with = "crate::settings::flags::one_or_many")]

@@ -190,7 +190,7 @@ case_locked_bucket_with_outage() {
 }
 
 case_new_build() {
-  local plan=(--backup-url "$url" --backup-every 360d --backup-log-every 1s) first index
+  local plan=(--backup-url "$url" --backup-recipients none --backup-every 360d --backup-log-every 1s) first index
   serve "${plan[@]}"
   eventually says 'made a backup' cat seats.log
   first=$(backup_with seats "$url" 0)

@@ -22,7 +22,7 @@ serve() {
   eventually call readyz
 }
 
-serve_with_uploads() { serve --backup-url "$url" --backup-every 1m "$@"; }
+serve_with_uploads() { serve --backup-url "$url" --backup-recipients none --backup-every 1m "$@"; }
 call() { curl --silent --show-error --fail-with-body --max-time 30 --cacert certs/ca.pem "https://localhost:8000/$1" "${@:2}"; }
 holders() { call v1/queries --json '{"Holders": {"from": 0}}' | jq --raw-output '.value | join(" ")'; }
 metric() { call metrics | awk -v name="$1" '$1 == name { print $2 }'; }

@@ -4,7 +4,8 @@
 //! Uploads and encrypted files are kept by `archive.rs`, which has only their names.
 //! `log_archive.rs` adds pieces of the log between them, which form the chains of `history.rs`.
 //! Both write only to a history that `continuity.rs` has checked, and `retention.rs` deletes the
-//! old pieces. `listing.rs` reads no more names than a task needs.
+//! old pieces. `listing.rs` reads no more names than a task needs. `plain.rs` says where nothing
+//! may be stored without encryption.
 //!
 //! To restore a moment, `choice.rs` chooses the history, `shelf.rs` a backup in it, and `rewind.rs`
 //! joins that with its pieces into an ordinary backup, once `pasts.rs` has found that they agree.
@@ -41,6 +42,7 @@ pub mod moment;
 pub(crate) mod output;
 mod pasts;
 mod piece;
+pub(crate) mod plain;
 pub mod plan;
 pub mod reach;
 pub(crate) mod refusal;

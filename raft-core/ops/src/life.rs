@@ -255,6 +255,7 @@ impl Life {
         let stop_requested = self.stop_requested.load(Ordering::Relaxed);
         ManagerStatus {
             observations,
+            backup_recipients: self.backups.public_keys().to_vec(),
             ..status::describe(&self.node, self.checks(), stop_requested)
         }
     }

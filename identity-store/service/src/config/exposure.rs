@@ -26,7 +26,8 @@ pub struct Exposure {
     pub forms_beside_backups: bool,
     /// Scheduled backups whose `directory` is an `s3://` URL. Needs `raft-core-ops/s3`.
     pub uploads: Option<BackupSchedule>,
-    /// Public keys of age to which backups are encrypted. Needs `raft-core-ops/encryption`.
+    /// Public keys of age to which backups are encrypted, which needs `raft-core-ops/encryption`.
+    /// The first upload to a bucket needs such keys, or the word `none`.
     pub backup_recipients: Vec<String>,
     /// Time between two pieces of the log, if that is archived beside the scheduled backups.
     pub backup_log_every: Option<Duration>,

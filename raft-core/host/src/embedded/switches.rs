@@ -43,7 +43,8 @@ pub(crate) const BACKUP_URL: Switch = Switch {
 pub(crate) const BACKUP_RECIPIENTS: Switch = Switch {
     long: "backup-recipients",
     heading: "Backups",
-    help: "Encrypt all backups to these public keys from `age-keygen`, separated by commas",
+    help: "Encrypt all backups to these public keys from `age-keygen`, separated by commas. An \
+           empty bucket needs such keys, or `none` for plain backups",
 };
 
 pub(crate) const BACKUP_LOG_EVERY: Switch = Switch {

@@ -8,11 +8,10 @@ use std::path::PathBuf;
 use std::sync::MutexGuard;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use raft_core::Node;
 use raft_core::command::support::program_checksum;
 use raft_core::membership::Role;
-use raft_core::offline::contents::BackupOrigin;
 use raft_core_disk::{Disk as _, RealDisk, Replacement};
 use rustix::fs::statvfs;
 use sha2::{Digest as _, Sha256};
@@ -24,8 +23,9 @@ use crate::backup::findings::{Findings, OF_BUCKET, OF_DIRECTORY, Requests, Share
 use crate::backup::history::History;
 use crate::backup::inventory::{BackupName, Inventory, lineage_mark, marks};
 use crate::backup::listing::{Depth, list_authors, outline};
-use crate::backup::location::{backups_beside, is_backup};
+use crate::backup::location::is_backup;
 use crate::backup::piece::base_mark;
+use crate::backup::plain;
 use crate::backup::schedule::{BackupSchedule, Notice, RETRY_PAUSE, begin};
 use crate::backup::store::{Store, is_url};
 use crate::clock::{stamp, unix_ms};
@@ -160,10 +160,20 @@ impl Archive {
         if self.is_bucket() { waited.min(self.retry_pause()).max(TICK) } else { TICK }
     }
 
-    /// Lists all but the pieces. Other subdirectories of a directory may be unreadable.
+    /// Lists all but the pieces, and notes what [`Archive::check_encryption`] needs. Other
+    /// subdirectories of a directory may be unreadable.
     pub(super) async fn inventory(&self, store: &Store) -> Result<Inventory> {
         let depth = if self.is_bucket() { Depth::All } else { Depth::Histories };
-        Ok(outline(store, "", depth).await?.inventory)
+        let inventory = outline(store, "", depth).await?.inventory;
+        let refusal = plain::refusal(&self.recipients, &inventory, self.is_bucket());
+        self.findings().plain_refusal = refusal;
+        Ok(inventory)
+    }
+
+    /// Fails if this node needs keys to store anything here. Every write follows a listing.
+    pub(super) fn check_encryption(&self) -> Result<()> {
+        let refusal = self.findings().plain_refusal;
+        refusal.map_or(Ok(()), |why| Err(anyhow!(why)))
     }
 
     /// Does the next thing that the store needs, and returns the time until the next round.
@@ -178,8 +188,6 @@ impl Archive {
         let _lock = store.lock(".lock")?;
         let mut inventory = self.inventory(&store).await?;
         self.findings().largest_bytes = inventory.0.values().copied().max().unwrap_or(0);
-        let has_lost_encryption = self.has_lost_encryption(&inventory);
-        self.findings().has_lost_encryption = has_lost_encryption;
         self.findings().has_backups = Some(Ok(inventory.0.keys().any(|it| is_backup(it.as_ref()))));
         if !has_cluster(node) {
             return Ok(FORMATION_PAUSE);
@@ -191,6 +199,8 @@ impl Archive {
         let id = inventory.history_of(&marks(node));
         let newest = id.and_then(|it| inventory.newest(it, (period + 1) * self.period_ms()));
         self.findings().newest_unix_ms = newest;
+        // This precedes the retention too, which must not delete what is not being replaced.
+        self.check_encryption()?;
         let Some(mut history) = history else {
             let waited = self.findings().due_since.get_or_insert_with(Instant::now).elapsed();
             let why = if node.is_fenced() { "by a fenced node" } else { "without a quorum" };
@@ -214,7 +224,7 @@ impl Archive {
 
         if !is_urgent && covered == Some(period) {
             self.findings().due_since = None;
-            let has_problem = has_lost_encryption || self.findings().undecided.is_some();
+            let has_problem = self.findings().undecided.is_some();
             return Ok(if has_problem { PROBLEM_PAUSE } else { self.schedule.every });
         }
 
@@ -290,22 +300,6 @@ impl Archive {
     fn author(&self) -> String {
         let build = Sha256::new_with_prefix(program_checksum().to_be_bytes());
         hex::encode(&build.chain_update(self.recipients.canonical()).finalize()[..8])
-    }
-
-    /// Returns whether plain backups follow encrypted ones, or will. Blocks.
-    fn has_lost_encryption(&self, inventory: &Inventory) -> bool {
-        let backups = inventory.backups();
-        let newest = |is_encrypted: bool| {
-            let of_kind = backups.iter().filter(|it| it.is_encrypted == is_encrypted);
-            of_kind.map(|it| it.time_unix_ms).max()
-        };
-        let Some(encrypted) = newest(true) else { return false };
-
-        // The plain schedule of a directory has no folder for its history.
-        let loose = backups_beside(&self.schedule.directory.join("any"));
-        let loose = loose.iter().filter_map(|it| Some(BackupOrigin::of(it).ok()?.time_unix_ms()));
-        self.recipients.is_empty()
-            || loose.chain(newest(false)).any(|it| it / 1000 > encrypted / 1000)
     }
 
     /// Returns for how long this node leaves a backup to others: less than half of a period.

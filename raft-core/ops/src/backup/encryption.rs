@@ -12,6 +12,9 @@ pub(crate) const MAGIC: &[u8] = b"age-encryption.org/";
 /// Beginning of every private key.
 const PRIVATE_KEY: &str = "AGE-SECRET-KEY-";
 
+/// The word that asks for plain backups, in place of keys.
+const NO_KEYS: &str = "none";
+
 /// Size at which a file is no list of keys.
 const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 
@@ -23,16 +26,22 @@ const NOT_BUILT: &str = "this program was built without the feature `encryption`
 
 /// The public keys to which backups are encrypted. Without any, backups stay plain.
 #[derive(Clone, Debug, Default)]
-pub struct Recipients(Vec<String>);
+pub struct Recipients {
+    keys: Vec<String>,
+    /// Whether the operator has chosen plain backups.
+    is_declined: bool,
+}
 
 impl Recipients {
-    /// Takes keys that are separated by commas or white space, and skips comments. An error repeats
-    /// none of them, because one may be a private key.
+    /// Takes `none`, or keys that are separated by commas or white space, and skips comments. An
+    /// error repeats no key, because one may be private.
     pub fn parse(texts: &[String]) -> Result<Recipients> {
         let lines = || texts.iter().flat_map(|it| it.lines()).map(str::trim);
         let words = lines().filter(|it| !it.starts_with('#')).flat_map(|it| it.split(','));
-        let recipients =
-            Recipients(words.flat_map(str::split_whitespace).map(str::to_lowercase).collect());
+        let words = Vec::from_iter(words.flat_map(str::split_whitespace).map(str::to_lowercase));
+        let is_declined = words == [NO_KEYS];
+        let keys = if is_declined { Vec::new() } else { words };
+        let recipients = Recipients { keys, is_declined };
 
         ensure!(
             !lines().any(|it| it.to_uppercase().contains(PRIVATE_KEY)),
@@ -40,7 +49,7 @@ impl Recipients {
         );
         // A file that has lost its line breaks is one comment, and must not turn encryption off.
         ensure!(
-            !recipients.is_empty() || !lines().any(|it| it.contains('#')),
+            !recipients.is_unset() || !lines().any(|it| it.contains('#')),
             "there are only comments; give public keys from `age-keygen`, which begin with age1"
         );
         recipients.encrypt(&mut io::sink(), |_| Ok(()))?;
@@ -49,13 +58,22 @@ impl Recipients {
 
     /// Returns the keys in a form that does not depend on their order.
     pub(super) fn canonical(&self) -> String {
-        let mut keys = self.0.clone();
+        let mut keys = self.keys.clone();
         keys.sort();
         keys.join(",")
     }
 
+    pub(super) fn keys(&self) -> &[String] {
+        &self.keys
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.keys.is_empty()
+    }
+
+    /// Returns whether the operator has given neither keys nor `none`.
+    pub(crate) fn is_unset(&self) -> bool {
+        self.is_empty() && !self.is_declined
     }
 
     /// Passes on what `write` writes. If that fails, the output lacks its end, which age notices.
@@ -71,7 +89,7 @@ impl Recipients {
         bail!(NOT_BUILT);
         #[cfg(feature = "encryption")]
         {
-            let keys = self.0.iter().map(|it| public_key(it)).collect::<Result<Vec<_>>>()?;
+            let keys = self.keys.iter().map(|it| public_key(it)).collect::<Result<Vec<_>>>()?;
             let encryptor = age::Encryptor::with_recipients(keys.iter().map(AsRef::as_ref))?;
             let mut encrypted = encryptor.wrap_output(to)?;
             let written = write(&mut encrypted)?;

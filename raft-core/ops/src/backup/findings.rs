@@ -44,10 +44,8 @@ pub(super) struct Findings {
     pub(super) due_since: Option<Instant>,
     /// Since when the present round has been running.
     pub(super) busy_since: Option<Instant>,
-    /// Whether plain backups follow encrypted ones.
-    pub(super) has_lost_encryption: bool,
-    /// Whether plain pieces follow encrypted backups.
-    pub(super) has_plain_pieces: bool,
+    /// Why this node may store nothing here without keys, according to the last listing.
+    pub(super) plain_refusal: Option<&'static str>,
     /// Whether this node's log continues no chain, so that the pieces need a new backup.
     pub(super) is_chain_broken: bool,
     /// Index at which the log has ended at the start, if this node was the only member then.

@@ -68,13 +68,13 @@ pub fn credentials(content: &str) -> bool {
 }
 
 /// Reads a file of age's keys, and returns `true` if it has public or private ones. Only a list of
-/// recipients that is blank turns encryption off.
+/// recipients that is blank counts as no choice.
 #[must_use]
 pub fn keys(content: &[u8]) -> bool {
     let text = String::from_utf8_lossy(content).into_owned();
     let is_blank = text.chars().all(|it| it.is_whitespace() || it == ',');
     if let Ok(recipients) = Recipients::parse(&[text]) {
-        assert_eq!(recipients.is_empty(), is_blank);
+        assert_eq!(recipients.is_unset(), is_blank);
         return !is_blank;
     }
     let file = tempfile::NamedTempFile::new().expect("there is room for temporary files");

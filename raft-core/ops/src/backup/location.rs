@@ -13,7 +13,7 @@ pub fn backups_below(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 /// Returns all files below a directory, which may be missing. Blocks.
-pub(super) fn files_below(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
+fn files_below(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let entries = match directory.read_dir() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries.with_context(|| directory.display().to_string())?,

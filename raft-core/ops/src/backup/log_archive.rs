@@ -220,7 +220,7 @@ impl LogArchive {
         // The credentials are read again.
         self.store = None;
         let is_in_charge = self.circumstances.is_in_charge;
-        if is_in_charge || self.archive.findings().has_plain_pieces {
+        if is_in_charge {
             self.lister.list_within(LISTING_LIFE);
         }
 
@@ -331,6 +331,7 @@ impl LogArchive {
     async fn store_piece(&mut self, cursor: &mut Cursor) -> Result<()> {
         // Its entries are right, but its replies would make a correct replay look wrong.
         ensure!(!self.node.is_fenced(), ReadError::Fenced);
+        self.archive.check_encryption()?;
         self.archive.check_room()?;
         let (piece, time_unix_ms) = self.node.begin_piece(cursor.last, PIECE_BYTES).await?;
 

@@ -98,12 +98,5 @@ impl Lister {
 async fn list(archive: Arc<Archive>, node: Node) -> Result<Option<History>> {
     let store = Store::open(&archive.schedule.directory)?;
     let mut inventory = archive.inventory(&store).await?;
-    let history = own_history(&store, &mut inventory, &archive.shared, &node, true).await?;
-
-    let backups = inventory.backups();
-    let encrypted = backups.iter().filter(|it| it.is_encrypted).map(|it| it.time_unix_ms).max();
-    let mut plain = history.iter().flat_map(|it| &it.pieces).filter(|it| !it.is_encrypted);
-    archive.findings().has_plain_pieces =
-        encrypted.is_some_and(|encrypted| plain.any(|it| it.time_unix_ms > encrypted));
-    Ok(history)
+    own_history(&store, &mut inventory, &archive.shared, &node, true).await
 }

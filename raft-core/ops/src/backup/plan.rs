@@ -26,7 +26,7 @@ use crate::tasks::Tasks;
 /// Name of the task that runs [`BackupPlan::run`].
 pub(crate) const WATCH: &str = "backup-watch";
 
-/// Name of the observation about encryption, and of its failure.
+/// Name of the observation about encryption.
 const ENCRYPTION: &str = "encryption";
 
 /// Time beyond its period after which the archived log counts as failing: enough for an election
@@ -50,6 +50,7 @@ fn wrong(flag: &'static str) -> impl Fn(anyhow::Error) -> WrongPlan {
 pub struct BackupPlan {
     local: Option<Arc<Archive>>,
     uploads: Option<Arc<Archive>>,
+    recipients: Recipients,
 }
 
 impl BackupPlan {
@@ -90,7 +91,9 @@ impl BackupPlan {
             let recipients = recipients.clone();
             Arc::new(Archive { schedule, recipients, log_every, shared: Shared::default() })
         };
-        Ok(BackupPlan { local: local.map(archive), uploads: uploads.map(archive) })
+        let local = local.map(archive);
+        let uploads = uploads.map(archive);
+        Ok(BackupPlan { local, uploads, recipients })
     }
 
     /// Checks the AWS variables and files. The store is not called, because it may be away.
@@ -103,6 +106,11 @@ impl BackupPlan {
 
     pub fn is_empty(&self) -> bool {
         self.local.is_none() && self.uploads.is_none()
+    }
+
+    /// Returns the public keys for this node's backups, also if it has no schedule.
+    pub(crate) fn public_keys(&self) -> &[String] {
+        self.recipients.keys()
     }
 
     fn locations(&self) -> impl Iterator<Item = &Arc<Archive>> {
@@ -205,22 +213,6 @@ impl BackupPlan {
                 errors.clear(tasks.history);
             }
         }
-
-        let is_mixed = |archive: &&Arc<Archive>| {
-            let findings = archive.findings();
-            findings.has_lost_encryption || findings.has_plain_pieces
-        };
-        let Some(mixed) = self.locations().find(is_mixed) else {
-            errors.clear(ENCRYPTION);
-            return;
-        };
-        let error = format!(
-            "backups in {} were encrypted, and newer ones are NOT. Give all members \
-             --backup-recipients, run `backup --scheduled`, and delete the plain ones. If you want \
-             plain backups, move the encrypted ones away",
-            mixed.schedule.directory.display()
-        );
-        fail(ENCRYPTION, &error);
     }
 
     /// Makes a backup in each location now, and waits until all are stored.
@@ -297,8 +289,8 @@ impl BackupPlan {
                 add(tasks.retention, detail.into());
             }
         }
-        if let Some(archive) = self.locations().next() {
-            let state = if archive.recipients.is_empty() { "not encrypted" } else { "encrypted" };
+        if !self.is_empty() {
+            let state = if self.recipients.is_empty() { "not encrypted" } else { "encrypted" };
             add(ENCRYPTION, format!("backups are {state}"));
         }
         all

@@ -16,8 +16,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use crate::backup::findings::{OF_DIRECTORY, Requests, Shared};
-use crate::backup::inventory::BackupName;
-use crate::backup::store::files_of_histories;
+use crate::backup::plain;
 use crate::clock;
 
 /// End of the names of backups. The time before it sorts them by age.
@@ -133,28 +132,15 @@ pub(super) async fn run(
         if let Some(error) = node.task_errors().record(OF_DIRECTORY.backups, &attempt, &outcome) {
             (owner.report)(Notice::Failed { directory, error });
         }
-        let mut pause = outcome.unwrap_or_else(|error| {
+        let pause = outcome.unwrap_or_else(|error| {
             requests.answer(&Err(error));
             RETRY_PAUSE
         });
 
-        let has_lost_encryption = has_encrypted(directory.clone()).await;
-        if has_lost_encryption {
-            pause = pause.min(RETRY_PAUSE);
-        }
-        shared.findings().has_lost_encryption = has_lost_encryption;
         shared.findings().newest_unix_ms = checked.newest.map(|it| it.as_millis() as u64);
         shared.findings().busy_since = None;
         let _ = timeout(pause, shared.wake.notified()).await;
     }
-}
-
-/// Returns whether an earlier schedule has left encrypted backups in a directory.
-async fn has_encrypted(directory: PathBuf) -> bool {
-    let Ok(Ok(files)) = spawn_blocking(move || files_of_histories(&directory)).await else {
-        return false;
-    };
-    files.iter().filter_map(|it| BackupName::parse(it.to_str()?)).any(|it| it.is_encrypted)
 }
 
 /// Makes a backup if one is due, and returns the time until the next one.
@@ -165,6 +151,8 @@ async fn make_if_due(
     checked: &mut Checked,
     requests: &mut Requests,
 ) -> Result<Duration, String> {
+    plain::check_directory(&schedule.directory).await.map_err(|error| format!("{error:#}"))?;
+
     let (directory, mut known) = (schedule.directory.clone(), std::mem::take(checked));
     let ours = (node.clone(), owner.clone());
     let listing =

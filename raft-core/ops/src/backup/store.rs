@@ -10,8 +10,7 @@ use tokio::task::spawn_blocking;
 
 #[cfg(feature = "s3")]
 use crate::backup::bucket::Bucket;
-use crate::backup::inventory::is_mark;
-use crate::backup::location::{files_below, is_attachment};
+use crate::backup::location::is_attachment;
 use crate::backup::{encryption, output};
 
 /// Number of names that S3 deletes in one request.
@@ -41,22 +40,6 @@ pub(super) fn bucket_of(url: &Path) -> Result<&str> {
     bucket
         .filter(is_name)
         .context("expected s3://BUCKET/PREFIX; a server belongs in AWS_ENDPOINT_URL")
-}
-
-/// Other subdirectories may be unreadable.
-pub(super) fn files_of_histories(directory: &Path) -> Result<Vec<PathBuf>> {
-    let entries = match directory.read_dir() {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries?,
-    };
-    let mut files = Vec::new();
-    for entry in entries {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() && entry.file_name().to_str().is_some_and(is_mark) {
-            files.extend(files_below(&entry.path())?);
-        }
-    }
-    Ok(files)
 }
 
 /// Returns the entries of a directory, which may be missing, with their names. Blocks.

@@ -14,12 +14,15 @@ use telegraph_proto::admin::ScheduledBackupRequest;
 use telegraph_proto::admin::backup_schedule_service_client::BackupScheduleServiceClient;
 
 use crate::admin::query::refusal;
+use crate::admin::socket::AdminError;
 use crate::backup::encryption::Recipients;
 use crate::backup::location::is_backup;
 use crate::backup::output::Output;
+use crate::backup::plain;
 use crate::backup::request::{Extent, Made, back_up, back_up_stopped};
 use crate::cli::output::{result, warning};
 use crate::commands::particulars::{Particulars, Target};
+use crate::program::Program;
 
 /// Time between two lines of progress.
 const PROGRESS_PAUSE: Duration = Duration::from_millis(100);
@@ -34,7 +37,8 @@ pub struct BackupArgs<T: Target> {
     #[arg(id = "action:scheduled", long = "scheduled")]
     #[arg(conflicts_with_all = ["file", "limit", "whole_log", "before", "snapshot", "with_log"])]
     scheduled: bool,
-    /// Encrypt the backup to these public keys from `age-keygen`, separated by commas.
+    /// Encrypt the backup to these public keys from `age-keygen`, separated by commas, or give
+    /// `none` for a plain one [default: the keys of the running member].
     #[arg(long, value_name = "PUBLIC_KEYS")]
     backup_recipients: Vec<String>,
     #[command(flatten)]
@@ -84,10 +88,11 @@ impl<T: Target> BackupArgs<T> {
             !file.to_string_lossy().contains("://"),
             "only `serve --backup-url` uploads; name a file, or - for a pipe"
         );
-        let is_given = backup_recipients.iter().any(|it| !it.trim().is_empty());
-        let keys = if is_given { backup_recipients } else { target.recipients()? };
-        let recipients = Recipients::parse(&keys).context("--backup-recipients")?;
+        let recipients = Box::pin(choose_recipients(&backup_recipients, program, &target)).await?;
         let to = Output { file, recipients };
+        if to.recipients.is_unset() && !to.is_standard() {
+            plain::check_file(&to.file).await?;
+        }
         // An application's own log may go to standard output.
         let warn = if to.is_standard() { warning } else { warn_of_backup };
         // A script may read both streams as one JSON object.
@@ -134,6 +139,28 @@ impl<T: Target> BackupArgs<T> {
         }
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Returns the first choice among the command's own, the running node's and that of the settings.
+async fn choose_recipients(
+    given: &[String],
+    program: Program,
+    target: &impl Target,
+) -> anyhow::Result<Recipients> {
+    let parse = |texts: &[String]| Recipients::parse(texts).context("--backup-recipients");
+    let given = parse(given)?;
+    if !given.is_unset() {
+        return Ok(given);
+    }
+
+    let node = target.node(program, Duration::ZERO)?;
+    let running = match node.status().await {
+        Ok(status) => status.backup_recipients,
+        // The backup itself finds out whether the node is stopped, and fails otherwise.
+        Err(error) if error.is::<AdminError>() => Vec::new(),
+        Err(error) => return Err(error),
+    };
+    if running.is_empty() { parse(&target.recipients()?) } else { parse(&running) }
 }
 
 async fn make_scheduled(of: &Particulars, target: &impl Target) -> anyhow::Result<ExitCode> {

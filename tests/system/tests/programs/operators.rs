@@ -12,5 +12,6 @@ mod lost_volumes;
 mod offsite;
 mod panicking_log;
 mod pasts;
+mod plain_backups;
 mod recoveries;
 mod site;

@@ -9,7 +9,7 @@ use telegraph_test_support::{Process, eventually};
 use crate::operators::buckets::{response, start_store};
 use crate::operators::site::{Kind, Site};
 
-const PLAN: &str = "--backup-url s3://b/p --backup-log-every 1s";
+const PLAN: &str = "--backup-url s3://b/p --backup-recipients none --backup-log-every 1s";
 
 #[derive(Default)]
 struct Content {
@@ -44,7 +44,7 @@ impl Bucket {
         self.resumed.notify_all();
     }
 
-    fn names(&self, end: &str) -> Vec<String> {
+    pub(super) fn names(&self, end: &str) -> Vec<String> {
         self.lock().objects.keys().filter(|it| it.ends_with(end)).cloned().collect()
     }
 
@@ -184,7 +184,8 @@ fn a_set_back_is_noticed_if_writes_overtake_the_archive_during_the_first_listing
     let site = &mut Site::new(Kind::Host);
     let bucket = Bucket::at(site);
     // Without pieces, only the positions of the backups can show it.
-    let flags = format!("{} --backup-url s3://b/p --backup-every 360d", site.alone(0, 1));
+    let plan = "--backup-url s3://b/p --backup-recipients none --backup-every 360d";
+    let flags = format!("{} {plan}", site.alone(0, 1));
     let mut node = site.serve(0, &flags);
     site.write("https", "alice");
     node.terminate();

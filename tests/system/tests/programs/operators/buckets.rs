@@ -55,7 +55,8 @@ pub(super) fn response(status: u16, headers: &str, body: &[u8]) -> Vec<u8> {
 #[test]
 fn a_store_may_demand_checksums_break_downloads_and_refuse_keys() {
     let site = Site::new(Kind::Host);
-    let serve = site.command(&format!("serve {} --backup-url s3://b/p", site.alone(0, 1)));
+    let plan = "--backup-url s3://b/p --backup-recipients none";
+    let serve = site.command(&format!("serve {} {plan}", site.alone(0, 1)));
     let locked = with_store(serve, |head| {
         if head.starts_with("put") && !head.contains("x-amz-checksum-sha256") {
             return response(400, "", b"<Code>InvalidRequest</Code><Message>no checksum</Message>");

@@ -89,7 +89,7 @@ fn a_recovery_is_refused_while_the_bucket_has_later_writes_or_cannot_be_read() {
         let site = &mut Site::new(kind);
         let bucket = Bucket::at(site);
         let plan = "--backup-url s3://b/p --backup-every 360d --backup-log-every 1s";
-        let flags = format!("{} {plan}", site.alone(0, 1));
+        let flags = format!("{} {plan} --backup-recipients none", site.alone(0, 1));
         let recover = format!("recover {flags} --accept-loss");
 
         // The first copy stands for a node that was cut off before the last write.

@@ -219,7 +219,7 @@ fn status_tells_of_failing_backups_and_of_the_end_of_their_encryption() {
         let mut misspelt = site.command(&format!("serve {flags}"));
         misspelt.env(site.variable("BACKUP_RECIPIENTS_FILE"), "keys");
         let node = site.start(0, misspelt);
-        site.comes_to("status", 0, "newer ones are NOT");
+        site.comes_to("status", 0, "it holds encrypted backups");
         assert!(node.log().contains("_BACKUP_RECIPIENTS?"), "{}", node.log());
     });
 }
@@ -257,6 +257,7 @@ fn wrong_locations_and_keys_are_refused_at_the_start() {
             ("--backup-log-every 10s", "needs --backup-dir or --backup-url"),
             ("--backup-dir b --backup-log-every 10ms", "between a second and a day"),
             ("--backup-recipients age1cut", "whole public keys"),
+            (&format!("--backup-recipients none,{PUBLIC}"), "whole public keys"),
             (&format!("--backup-recipients {PRIVATE}"), "a private key"),
         ] {
             let said = site.ends(&format!("serve {} {flags}", site.alone(0, 1)), 2, words);

@@ -1,0 +1,64 @@
+//! Where backups may be stored without encryption. A setting that was lost or forgotten must not
+//! put readable data where the operator expects none.
+
+use std::path::Path;
+
+use anyhow::{Result, ensure};
+
+use crate::backup::encryption::Recipients;
+use crate::backup::inventory::Inventory;
+use crate::backup::listing::{Depth, outline};
+use crate::backup::location::is_backup;
+use crate::backup::store::Store;
+
+const BESIDE_ENCRYPTED: &str = "it holds encrypted backups, so nothing plain is stored there. Give \
+    all members --backup-recipients with a public key. If you want plain backups, choose another \
+    location, or move the encrypted ones out of this one";
+
+const FIRST_UPLOAD: &str = "the first upload to a bucket needs --backup-recipients. Give all \
+    members a public key from `age-keygen`, or `none` for plain backups";
+
+/// Returns why a schedule may store nothing in a location that has this content.
+pub(super) fn refusal(
+    recipients: &Recipients,
+    content: &Inventory,
+    is_bucket: bool,
+) -> Option<&'static str> {
+    if recipients.is_empty() && has_encrypted(content) {
+        return Some(BESIDE_ENCRYPTED);
+    }
+    let is_first_upload = is_bucket && backups(content).next().is_none();
+    (is_first_upload && recipients.is_unset()).then_some(FIRST_UPLOAD)
+}
+
+/// Fails unless a schedule without keys may use a directory.
+pub(super) async fn check_directory(directory: &Path) -> Result<()> {
+    ensure!(!has_encrypted(&list(directory).await?), BESIDE_ENCRYPTED);
+    Ok(())
+}
+
+/// Fails if a file would lie beside encrypted backups. An operator may write to a directory that
+/// cannot be listed.
+pub(crate) async fn check_file(file: &Path) -> Result<()> {
+    let content = list(&file.with_file_name(".")).await.unwrap_or_default();
+    ensure!(
+        !has_encrypted(&content),
+        "{} would be a plain backup beside encrypted ones. Give --backup-recipients with a public \
+         key, or `none` if you want that",
+        file.display()
+    );
+    Ok(())
+}
+
+async fn list(directory: &Path) -> Result<Inventory> {
+    let store = Store::Local(directory.into());
+    Ok(Box::pin(outline(&store, "", Depth::Histories)).await?.inventory)
+}
+
+fn has_encrypted(content: &Inventory) -> bool {
+    backups(content).any(|name| name.ends_with(".age"))
+}
+
+fn backups(content: &Inventory) -> impl Iterator<Item = &String> {
+    content.0.keys().filter(|name| is_backup(Path::new(name)))
+}
