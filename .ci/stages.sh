@@ -312,6 +312,16 @@ stage_containers() {
   timeout --kill-after 60 2400 deploy/test-swarm.sh --programs "$programs"
 }
 
+# A published Swarm stack of the last release is upgraded while its people talk.
+stage_swarm_upgrade() {
+  docker info >/dev/null 2>&1 || missing "a Docker engine"
+  need_history
+  need curl curl
+  need_programs
+  tests/compatibility/build-release.sh "$(tail -n 1 tests/compatibility/releases/order.txt)"
+  timeout --kill-after 60 1500 deploy/test-swarm.sh --programs "$programs" upgrade
+}
+
 # One journey of people on each layout that docs/operating/deploy.md describes.
 stage_journey() {
   need_object_store

@@ -249,7 +249,7 @@ bring_online() {
   )
   # With the volume of a person who exists already, they come online again.
   docker run --rm "${settings[@]}" "$client_image" whoami >/dev/null 2>&1 || {
-    [[ $(given_registration 2>/dev/null) != invite ]] || invitation=(--invitation "$(manager account invite)")
+    [[ $(registrations 2>/dev/null | sort -u) == open ]] || invitation=(--invitation "$(manager account invite)")
     docker run --rm "${settings[@]}" "$client_image" register "$1" "${invitation[@]}" >/dev/null
   }
   docker run --detach --name "$name" --restart unless-stopped "${settings[@]}" \

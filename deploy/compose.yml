@@ -12,6 +12,10 @@ x-manager: &manager
     TELEGRAPH_DISCOVERY_SCAN: ${TELEGRAPH_SUBNET:-10.97.0.0/24}
     # Every container counts as a caller of its own.
     TELEGRAPH_OWN_NETWORKS: ${TELEGRAPH_SUBNET:-10.97.0.0/24}
+    # Only containers on the network reach the managers. Choose `invite` if you publish a port.
+    TELEGRAPH_REGISTRATION: ${TELEGRAPH_REGISTRATION:-open}
+    # For Prometheus, within that network.
+    TELEGRAPH_OPERATIONS_LISTEN: 0.0.0.0:9000
     TELEGRAPH_BACKUP_DIR: /backups
     TELEGRAPH_BACKUP_EVERY: ${TELEGRAPH_BACKUP_EVERY:-1d}
     TELEGRAPH_WAIT_FOR_RESTORE: ${TELEGRAPH_WAIT_FOR_RESTORE:-true}

@@ -13,16 +13,15 @@ essence+=' {{with .Resources}}{{json .Limits}}{{end}}'
 deploy() (
   # A question that Swarm has not answered must not look as if nothing ran.
   set -o pipefail
-  local pause='' only='' is_leaderless=''
+  local pause='' only='' is_leaderless='' opens_voters=''
   recall_settings || exit
   if [[ -z ${is_checked:-} ]]; then
     if [[ -n ${2:-} ]]; then new=$(image_id "$2"); else new=$(current_image); fi || exit
     check_rollout "$1" "$new" || exit
   fi
   save_settings && remember authorities "$(authorities)" || exit
-  # A mode that was set with `docker service update` stays.
-  grep --quiet TELEGRAPH_REGISTRATION "$1" || : "${TELEGRAPH_REGISTRATION:=$(given_registration)}"
   choose_replicas "$1"
+  choose_registration "$1"
   TELEGRAPH_TLS_VERSION=$(tls_version) || exit
   export TELEGRAPH_TLS_VERSION TELEGRAPH_MANAGER_IMAGE=$checked_image
   forget replicas
@@ -164,6 +163,24 @@ choose_replicas() {
   [[ -z ${wanted_managers:-} ]] || spread "$1" "$wanted_managers"
 }
 
+# Gives a stack a mode of registration, unless it has one. If no port is published, it sets `opens_voters` instead.
+# The standbys then keep the manager's default, so that scaling them by hand lets no stranger in.
+choose_registration() {
+  ! grep --quiet TELEGRAPH_REGISTRATION "$1" || return 0
+  # A mode that was set with `docker service update` stays.
+  [[ -z ${TELEGRAPH_REGISTRATION:=$(given_registration)} ]] || return 0
+
+  if [[ -n ${will_publish:-} || ${TELEGRAPH_REPLICAS_public:-0} != 0 ]] || publishes_others "$1"; then
+    echo "People need an invitation, because a port is published. To change that: deploy/up.sh --registration open" >&2
+    TELEGRAPH_REGISTRATION=invite
+  else
+    opens_voters=yes
+  fi
+}
+
+# Whether a stack file has ports outside its service `public`.
+publishes_others() { [[ $(sed -E '/^ *#/d; /^  public:/,/^ {0,2}[a-z]/d' "$1") == *ports:* ]]; }
+
 # Divides a number of managers among the zones of a stack file: `spread FILE NUMBER`.
 spread() {
   local names index
@@ -244,6 +261,10 @@ apply() (
     for_each_service "$file" "environment: {$name: '${!name}'}" >"$additions/$name.yml"
     parts+=(--compose-file "$additions/$name.yml")
   done
+  if [[ -n ${opens_voters:-} ]]; then
+    only=manager for_each_service "$file" "environment: {TELEGRAPH_REGISTRATION: open}" >"$additions/open.yml"
+    parts+=(--compose-file "$additions/open.yml")
+  fi
   if [[ -n ${TELEGRAPH_BACKUP_LOG_EVERY:-} ]]; then
     only=manager for_each_service "$file" "environment: {TELEGRAPH_BACKUP_LOG_EVERY: '$TELEGRAPH_BACKUP_LOG_EVERY'}" >"$additions/log.yml"
     parts+=(--compose-file "$additions/log.yml")

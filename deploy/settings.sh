@@ -108,12 +108,13 @@ last_stack_file() {
   esac
 }
 
-# Prints the mode of registration of each service that was given one.
+# Prints the mode of registration of each service that was given one: `registrations [manager | public]`.
 registrations() {
   local service
-  for service in $(services 2>/dev/null | awk '/^(manager|public)/ { print $1 }'); do variables_of "$service"; done |
+  for service in $(services 2>/dev/null | awk "/^(${1:-manager|public})/"' { print $1 }'); do variables_of "$service"; done |
     sed -n 's/^TELEGRAPH_REGISTRATION=//p'
 }
 
-# The published standbys come last, and count most.
-given_registration() { registrations | tail -n 1; }
+# Prints the mode that the stack keeps. The published standbys come last, and count most. Open voters show no
+# choice, because a stack without a published port has them by default.
+given_registration() { { registrations manager | sed '/^open$/d'; registrations public; } | tail -n 1; }

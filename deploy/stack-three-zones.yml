@@ -18,6 +18,8 @@ x-manager: &manager
     TELEGRAPH_DISCOVERY_SCAN: ${TELEGRAPH_SUBNET:-10.99.0.0/24}
     # Every container counts as a caller of its own.
     TELEGRAPH_OWN_NETWORKS: ${TELEGRAPH_SUBNET:-10.99.0.0/24}
+    # For Prometheus, within the stack's network.
+    TELEGRAPH_OPERATIONS_LISTEN: 0.0.0.0:9000
     TELEGRAPH_STOP_WAIT: 15s
     TELEGRAPH_MAX_ROUND_TRIP: ${TELEGRAPH_MAX_ROUND_TRIP:-150ms}
     TELEGRAPH_DEAD_AFTER: ${TELEGRAPH_DEAD_AFTER:-5m}
@@ -84,8 +86,6 @@ services:
     environment:
       <<: *environment
       TELEGRAPH_NEVER_VOTES: "true"
-      # Takes /metrics off the published port.
-      TELEGRAPH_OPERATIONS_LISTEN: 0.0.0.0:9000
     networks:
       telegraph:
         aliases: [public-manager]

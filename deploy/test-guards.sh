@@ -396,6 +396,38 @@ test_a_stack_without_saved_settings_is_not_reset() {
   saved='' ends 9 '^$' "$up"
 }
 
+# Prints the mode that a rollout gives all services, or `voters` if it opens only those. `voters_have` and
+# `public_has` are the present modes.
+registration_for() (
+  # shellcheck source=/dev/null
+  source "$work/common.sh"
+  services() { printf '%s\n' 'manager 3' "public ${standbys:-0}"; }
+  variables_of() {
+    local mode=${voters_have:-}
+    [[ $1 != public ]] || mode=${public_has:-}
+    echo "${mode:+TELEGRAPH_REGISTRATION=$mode}"
+  }
+  active_hosts() { echo a; }
+  choose_replicas "$1"
+  choose_registration "$1" 2>/dev/null
+  echo "${TELEGRAPH_REGISTRATION:-}${opens_voters:+voters}"
+)
+
+test_a_published_stack_needs_invitations_unless_its_operator_has_chosen() {
+  local file
+  for file in "$scripts"/stack{,-single,-three-zones}.yml; do
+    ends 0 '^voters$' registration_for "$file"
+    voters_have=open ends 0 '^voters$' registration_for "$file"
+    voters_have=open will_publish=yes ends 0 '^invite$' registration_for "$file"
+    standbys=1 ends 0 '^invite$' registration_for "$file"
+  done
+  standbys=1 TELEGRAPH_REGISTRATION=open ends 0 '^open$' registration_for "$file"
+  standbys=1 public_has=open ends 0 '^open$' registration_for "$file"
+  voters_have=closed ends 0 '^closed$' registration_for "$file"
+  sed '/^  manager-a:/a\    ports: ["8001:8000"]' "$file" >"$work/own.yml"
+  ends 0 '^invite$' registration_for "$work/own.yml"
+}
+
 # Runs a script with the programs of this machine apart from some, and a Docker that has nothing: `without PATTERN SCRIPT`.
 without() {
   local programs

@@ -198,9 +198,9 @@ step_hosts() {
 step_install() {
   local said
   said=$(TELEGRAPH_TAG=old TELEGRAPH_VOTERS=3 TELEGRAPH_MAX_ROUND_TRIP=1s manual a \
-    'deploy/up.sh --stack deploy/stack-three-zones.yml --no-people --registration invite --publish 8000 --relay NAMES' \
+    'deploy/up.sh --stack deploy/stack-three-zones.yml --no-people --publish 8000 --relay NAMES' \
     "NAMES=$addresses" 2>&1)
-  [[ $said != *anybody* ]]
+  [[ $said == *'People need an invitation'* && $said != *anybody* ]]
   cp -r "$lab/a/deploy/created/telegraph/certs" "$work/copy"
   # The copy does not know of this.
   on a 'renew_roster --strict on'

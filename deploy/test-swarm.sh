@@ -9,6 +9,7 @@
 # instead of the images that `build-image.sh` has built. After --within, no further drill begins.
 # With TELEGRAPH_OTHER_IMAGE set to the image of another version, rolling_update mixes the two.
 # The drills `bucket` and `bad_hour` need minio, age-keygen, openssl and curl.
+# The drill `upgrade` needs curl, and Rust to build the last release from git once.
 set -euo pipefail
 if ! docker info >/dev/null 2>&1; then
   echo "no Docker engine runs here, so nothing was tested" >&2
@@ -37,7 +38,7 @@ while (($#)); do
     --json) is_json=yes ;;
     --within) within=$2; shift ;;
     --programs) programs=$2; shift ;;
-    -*) sed -n '2,11s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+    -*) sed -n '2,12s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
     *) chosen+=("$1") ;;
   esac
   shift

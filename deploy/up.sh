@@ -11,7 +11,7 @@
 # `deploy/down.sh` removes everything again.
 #
 # --managers      is the number of voters, five at first.
-# --registration  says who can create an account; at first, anybody.
+# --registration  says who can create an account. By default, that takes an invitation once a port is published.
 # --publish       opens that TCP port of every host to people outside.
 # --relay         runs a relay for people behind routers on this host, which they know as HOST (port
 #                 7443). With the names of several hosts, every host runs one.
@@ -30,7 +30,7 @@ set -euo pipefail
 # shellcheck source=deploy/common.sh
 source "$(dirname "$0")/common.sh"
 
-stack_file='' is_forced='' has_people=yes port='' addresses='' wanted_managers='' s3_file='' is_new=''
+stack_file='' is_forced='' has_people=yes port='' addresses='' wanted_managers='' s3_file='' is_new='' will_publish=''
 while (($#)); do
   case $1 in
     --stack) stack_file=$2; shift ;;
@@ -54,6 +54,7 @@ while (($#)); do
         exit 2
       fi
       export TELEGRAPH_PUBLIC_PORT=$port
+      will_publish=yes
       shift
       ;;
     --relay)
@@ -138,9 +139,6 @@ if has_service manager-c && manager member list |
 fi
 registration=$(given_registration)
 [[ $registration != closed ]] || exit 0
-if [[ -n $port && $registration != invite ]]; then
-  echo "warning: anybody who reaches port $port can register. To require invitations, add --registration invite" >&2
-fi
 if [[ -n $port && -n ${TELEGRAPH_CLIENT_ADDRESSES:-} ]] && link=$(manager account invite --link); then
   step "for the first person outside; \`manager account invite --link\` makes another"
   echo "telegraph web $link"

@@ -12,7 +12,7 @@ scrape_configs:
     scheme: https
     tls_config: {ca_file: /ca.pem, server_name: telegraph-manager}
     dns_sd_configs:
-      - {names: [identity-manager], type: A, port: 8000, refresh_interval: 10s}
+      - {names: [identity-manager], type: A, port: 9000, refresh_interval: 10s}
       - {names: [public-manager], type: A, port: 9000, refresh_interval: 10s}
   - job_name: relay
     dns_sd_configs:

@@ -32,11 +32,12 @@ start() {
     [[ $name != public-* ]] || never=true
     telegraph-manager serve --name "$name" --bootstrap-expect 3 --never-votes "$never" --data-dir "$name/data" \
       --advertise "$address" --raft-listen "$address:7000" --rest-listen "$address:8000" --discovery-listen off \
-      --discovery-host=127.0.0.{1,2,3} --max-round-trip 1s --backup-dir "backups/$name" --backup-every 1m \
+      --operations-listen "$address:9000" --discovery-host=127.0.0.{1,2,3} --max-round-trip 1s \
+      --backup-dir "backups/$name" --backup-every 1m \
       --ca certs/ca.pem --cert certs/manager.pem --key certs/manager.key 2>>"$name.log" &
     process[$name]=$!
     disown
-    echo "[{\"targets\": [\"$address:8000\"]}]" >"$name.target.json"
+    echo "[{\"targets\": [\"$address:9000\"]}]" >"$name.target.json"
   done
 }
 

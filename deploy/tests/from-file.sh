@@ -21,7 +21,6 @@ deploy_file() {
   {
     sed -e '/^secrets:/,$d' -e "s|^  image: .*|  image: $(image_named "$1")|" -e 's/name: ${TELEGRAPH_STACK.*/name: accounts/' \
       -e 's/${TELEGRAPH_REPLICAS_public:-0}/3/' -e 's/${TELEGRAPH_MAX_ROUND_TRIP:-150ms}/1s/' \
-      -e '/^  environment: &environment/a\    TELEGRAPH_REGISTRATION: invite' \
       -e "/^  environment: &environment/a\\    TELEGRAPH_CLIENT_ADDRESSES: ${addresses//,/:8000,}:8000" deploy/stack-three-zones.yml
     echo secrets:
     for name in ca:ca.pem certificate:manager.pem key:manager.key; do

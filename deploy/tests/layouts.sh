@@ -181,12 +181,12 @@ published_up() {
   host=$(gateway_of docker_gwbridge)
   address=$host:18443
   link=$(deploy/up.sh --no-people --managers 3 --publish 18443 --relay "$host:17443" | link_in)
-  says "anybody can register" manager account invite
+  [[ $(registrations | xargs) == 'invite invite' ]]
   # A mode that was set by hand stays, and so does all else, even on a host without the files of the last call.
-  docker service update --detach --no-resolve-image --env-add TELEGRAPH_REGISTRATION=invite "${stack}_public"
+  docker service update --detach --no-resolve-image --env-add TELEGRAPH_REGISTRATION=open "${stack}_public"
   rm -r "$created/settings"
   deploy/up.sh --no-people
-  [[ $(manager account invite 2>&1) != *anybody* ]]
+  [[ $(registrations | xargs) == 'open open' ]]
   has_voters 3
   says "is set never to vote" manager member promote public-1
   renew_roster --strict on

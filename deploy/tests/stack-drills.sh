@@ -283,3 +283,102 @@ drill_guards() {
   says "strict    on" manager roster show
   echo "a foreign CA, an old copy, a standby without a host and changes by hand did no harm"
 }
+
+# Runs the client of a person behind a NAT of their own: `outside NAME DOCKER_OPTION IMAGE ARGUMENT...`.
+outside() {
+  docker network inspect "$stack-$1" >/dev/null 2>&1 || docker network create --label "${people#label=}" "$stack-$1"
+  docker volume create --label "${people#label=}" "$stack-$1"
+  docker run "$2" --name "$stack-$1" --label "${people#label=}" --network "$stack-$1" --volume "$stack-$1:/profile" \
+    --volume "$created/password:/password:ro" --env TELEGRAPH_PASSWORD_FILE=/password --env TELEGRAPH_TIMEOUT=120 "${@:3}"
+}
+
+# Registers such a person by an invitation, and keeps them online: `invite_outsider NAME IMAGE`.
+invite_outsider() {
+  outside "$1" --rm "$2" register "$1" --invitation "$(manager account invite --link)"
+  outside "$1" --detach "$2" run
+  wait_until "$1 to be online" says "is online" docker logs "$stack-$1"
+}
+
+# Sends a message, and waits until it is read: `tells NAME OTHER TEXT`.
+tells() {
+  telegraph "$1" send --wait pending "$2" "$3" >/dev/null
+  wait_until "'$3'" has_received "$2" "$3"
+  telegraph "$2" read "$1" >/dev/null
+}
+
+# Lets alice and bob answer each other until the file is gone, and prints how long that went on.
+keep_talking() {
+  local count=0 longest=0 began
+  while [[ -e $1 ]]; do
+    count=$((count + 1))
+    began=$SECONDS
+    tells alice bob "question $count."
+    tells bob alice "answer $count."
+    longest=$((SECONDS - began > longest ? SECONDS - began : longest))
+    # The managers need the processors more.
+    sleep 2
+  done
+  echo "$count exchanges of at most $longest s"
+}
+
+# Fails unless the managers have metrics wherever the shipped configuration of Prometheus asks for them.
+feeds_prometheus() {
+  local targets target
+  targets=$(sed -n 's/.*names: \[\(.*-manager\)\].* port: \([0-9]*\).*/\1:\2/p' "$deploy/monitoring/prometheus.yml" | grep .)
+  for target in $targets; do
+    wait_until "metrics at $target" says raft_has_leader docker run --rm --network "$stack" --user 0 \
+      --volume={/usr:/usr,/lib:/lib}:ro --entrypoint /usr/bin/curl "$image" --noproxy '*' --insecure --silent "https://$target/metrics"
+  done
+}
+
+end_upgrade() {
+  set +e
+  rm -f "$created/talking"
+  quietly take_down
+  docker network ls --quiet --filter "$people" | xargs --no-run-if-empty docker network rm >/dev/null
+  remove_images telegraph{,-manager,-relay}:test-previous >/dev/null 2>&1
+}
+
+# The scripts and programs of the last release publish a stack. It is upgraded as the changelog says, while two
+# people with the clients of that release write to each other through its relay.
+drill_upgrade() {
+  local compatibility=$deploy/../tests/compatibility release host talker fingerprint
+  release=$("$compatibility/build-release.sh" "$(tail -n 1 "$compatibility/releases/order.txt")")
+  own_stack upgrade
+  trap end_upgrade EXIT
+  export TELEGRAPH_PATIENCE=240
+  quietly "$deploy/build-image.sh" --quick --programs "$release/programs" --tag test-previous
+  wait_until "Swarm's gateway" gateway_of docker_gwbridge
+  host=$(gateway_of docker_gwbridge)
+  TELEGRAPH_TAG=test-previous TELEGRAPH_MAX_ROUND_TRIP=1s "$release/source/deploy/up.sh" --no-people --managers 3 \
+    --publish "$TELEGRAPH_PUBLIC_PORT" --relay "$host:17445"
+
+  (umask 022 && echo "a password for this drill" >"$created/password")
+  invite_outsider alice telegraph:test-previous
+  invite_outsider bob telegraph:test-previous
+  wait_until "bob to find alice" telegraph bob accept alice
+  tells alice bob "before the upgrade"
+
+  touch "$created/talking"
+  keep_talking "$created/talking" >"$created/talked" &
+  talker=$!
+  TELEGRAPH_TAG=test-previous "$deploy/data.sh" backup "$created/before.backup"
+  TELEGRAPH_TAG=${TELEGRAPH_TAG:-latest} "$deploy/up.sh" --no-people
+  rm "$created/talking"
+  wait "$talker"
+  [[ $(running_in manager public | grep -cF "$(lasting_name telegraph-manager "$image")") == 4 ]]
+  tells bob alice "after the upgrade"
+
+  wait_until "the published port" has_public 1
+  invite_outsider carol "$client_image"
+  wait_until "alice to find carol" telegraph alice accept carol
+  tells carol alice "I am new"
+
+  fingerprint=$(manager certs fingerprint /run/secrets/ca.pem)
+  says invitation outside mallory --rm "$client_image" --manager "$host:$TELEGRAPH_PUBLIC_PORT" --ca-fingerprint "$fingerprint" \
+    register mallory
+  [[ $(manager account list | awk 'NR > 1 { print $1 }' | sort | xargs) == 'alice bob carol' ]]
+  says operations-listen curl --noproxy '*' --insecure --silent "https://$host:$TELEGRAPH_PUBLIC_PORT/metrics"
+  feeds_prometheus
+  echo "a published stack of the last release was upgraded during $(<"$created/talked"), and asks strangers for an invitation"
+}

@@ -61,7 +61,7 @@ step_pair() {
   copy_images old a
   add_host b a old
   TELEGRAPH_TAG=old TELEGRAPH_MAX_ROUND_TRIP=1s on a \
-    "deploy/up.sh --stack deploy/stack.yml --no-people --registration invite --publish 8000 --address ${addresses%,*} \
+    "deploy/up.sh --stack deploy/stack.yml --no-people --publish 8000 --address ${addresses%,*} \
     --backup-url s3://backups/pair --s3 $work/s3.env --backup-recipients none --backup-log-every 2s"
   cp -r "$lab/a/deploy/created/telegraph/certs" "$work/copy"
   give_certificates b
@@ -118,7 +118,7 @@ step_return_a() {
 
 rivals_in_metrics() {
   at b run --rm --network "$stack" --user 0 --volume={/usr:/usr,/lib:/lib}:ro --entrypoint /usr/bin/curl telegraph-manager:old \
-    --insecure --silent https://manager-b-1:8000/metrics | grep -x 'raft_rival_nodes [1-9]'
+    --insecure --silent https://manager-b-1:9000/metrics | grep -x 'raft_rival_nodes [1-9]'
 }
 
 # The operator overrides the refusal, and the old cluster runs again with its standby.

@@ -9,9 +9,9 @@ use raft_core::Config;
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, Role};
 use telegraph_relay::{Relay, RelayConfig, RelayKey};
-use telegraph_service::ManagerConfig;
 use telegraph_service::relays::Relays;
 use telegraph_service::testing::{Cluster, Plan};
+use telegraph_service::{ManagerConfig, RegistrationPolicy};
 
 /// Duration without a heartbeat after which a user counts as offline. Short, so that the story need
 /// not wait.
@@ -44,6 +44,7 @@ pub(crate) async fn start(count: usize) -> Result<Cluster> {
             rest_listen: config.rest_listen,
             discovery_listen: None,
             lease: LEASE,
+            registration: RegistrationPolicy::Open,
             ..ManagerConfig::default()
         };
     }

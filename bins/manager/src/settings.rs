@@ -129,8 +129,8 @@ pub(crate) struct Settings {
     /// in the list].
     #[arg(long, env = "TELEGRAPH_REST_LISTEN", value_name = "IP:PORT")]
     pub(crate) rest_listen: Option<SocketAddr>,
-    /// Address for operators' HTTPS requests: /metrics, /cluster, /livez and /readyz. The clients'
-    /// port then has no /metrics.
+    /// Address for operators' HTTPS requests: /metrics, /cluster, /livez and /readyz. No other
+    /// address serves /metrics.
     #[arg(long, env = "TELEGRAPH_OPERATIONS_LISTEN", value_name = "IP:PORT")]
     pub(crate) operations_listen: Option<SocketAddr>,
     /// Address for UDP discovery, or `off` [default: 0.0.0.0:5353].
@@ -188,7 +188,8 @@ pub(crate) struct Settings {
     /// one is allowed every two seconds [default: 30].
     #[arg(long, env = "TELEGRAPH_ATTEMPTS_PER_NETWORK", value_name = "NUMBER")]
     pub(crate) attempts_per_network: Option<u32>,
-    /// Callers who can register at this manager. Give all managers the same [default: open].
+    /// Callers who can register at this manager. Give all managers the same [default: invite, or
+    /// open if --rest-listen is a loopback address and there is no --client-address].
     #[arg(long, env = "TELEGRAPH_REGISTRATION", value_name = "WHO")]
     #[serde(deserialize_with = "crate::settings::flags::word")]
     pub(crate) registration: Option<RegistrationPolicy>,
@@ -335,7 +336,7 @@ impl Settings {
         if !self.has_backups() && (self.backup_every.is_some() || self.backup_keep.is_some()) {
             return Err(SettingsError::NoBackupDirectory);
         }
-        self.exposure()?;
+        let is_published = self.exposure()?.checked_addresses().is_ok_and(|it| !it.is_empty());
         let missing = self.missing();
         if !missing.is_empty() {
             return Err(SettingsError::Missing(missing));
@@ -353,6 +354,10 @@ impl Settings {
         set(&mut config.password_threads, self.password_threads);
         config.operations_listen = self.operations_listen;
         set(&mut config.network_limit.burst, self.attempts_per_network);
+        let is_loopback = self.rest_listen.is_some_and(|it| it.ip().is_loopback());
+        if is_loopback && !is_published {
+            config.registration = RegistrationPolicy::Open;
+        }
         set(&mut config.registration, self.registration);
         set(&mut config.node.snapshot_after_entries, self.snapshot_after);
         config.node.keep_entries = config.node.keep_entries.min(config.node.snapshot_after_entries);

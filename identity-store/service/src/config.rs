@@ -31,8 +31,8 @@ pub struct ManagerConfig {
     /// 8000 on all IPv4 and IPv6 addresses.
     pub rest_listen: SocketAddr,
     /// Address for operators' HTTPS requests: `/metrics`, `/cluster`, `/livez` and `/readyz`, with
-    /// connections of their own. Clients are then given neither the metrics nor the version.
-    /// Default: none.
+    /// connections of their own. Only this address serves the metrics, and with it, clients are
+    /// not told the version. Default: none.
     pub operations_listen: Option<SocketAddr>,
     /// Address for UDP discovery requests; `None` disables discovery. Default: port 5353.
     pub discovery_listen: Option<SocketAddr>,
@@ -60,7 +60,7 @@ pub struct ManagerConfig {
     pub network_limit: LoginLimit,
     /// Backups that this manager makes by itself; `None` by default.
     pub backups: Option<BackupSchedule>,
-    /// Callers who can register an account at this manager. Default: all.
+    /// Callers who can register an account at this manager. Default: those with an invitation.
     pub registration: RegistrationPolicy,
     /// Maximum numbers of TLS connections: in total (4,096 by default, and never more than half of
     /// the files that the process may open), from one network (half) and from one address (a
@@ -97,7 +97,7 @@ impl Default for ManagerConfig {
             login_limit: LoginLimit::default(),
             network_limit: LoginLimit { burst: 30, refill: Duration::from_secs(2) },
             backups: None,
-            registration: RegistrationPolicy::Open,
+            registration: RegistrationPolicy::Invite,
             connections: Limits::of(4096),
             idle_timeout: Duration::from_secs(30),
             max_requests: 1024,

@@ -29,6 +29,7 @@
 //! ```
 //!
 //! The commands of `telegraph-manager`, such as `status` and `backup`, work on its data directory.
+//! People need an invitation from `account invite`, unless you change `config.registration`.
 //! Log targets begin with `telegraph_manager`. The feature `otlp` adds export to OpenTelemetry.
 //!
 //! # The life of a request that changes something

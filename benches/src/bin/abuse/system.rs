@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::fs;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use http::Method;
 use telegraph_benches::{Process, Usage};
 use telegraph_proto::rest::Cluster;
 use telegraph_service::certs::Credentials;
-use telegraph_service::testing::{self, Ports};
+use telegraph_service::testing::{self, Ports, free_address};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -46,6 +47,8 @@ pub(crate) struct System {
     pub(crate) addresses: Vec<Ports>,
     /// Caller at an honest address.
     pub(crate) caller: Caller,
+    /// Where each manager serves its metrics.
+    operations: Vec<SocketAddr>,
     processes: testing::System,
     files: TempDir,
 }
@@ -72,6 +75,7 @@ impl System {
         let files = tempfile::Builder::new().prefix("abuse-").tempdir_in(&setup.directory)?;
         let manager = setup.programs.join("telegraph-manager");
         let addresses = Ports::free(count);
+        let operations = Vec::from_iter((0..count).map(|_| free_address()));
         let mut processes = testing::System::at(files.path(), addresses.clone());
         for number in 1..=count {
             let settings = Vec::from_iter(processes.settings(number).iter().map(OsString::from));
@@ -80,6 +84,7 @@ impl System {
                 run(&manager, &restore, &processes.log("restore")).await?;
             }
             let mut line = [vec![manager.clone().into(), "serve".into()], settings].concat();
+            line.push(format!("--operations-listen={}", operations[number - 1]).into());
             line.extend(flags.iter().map(OsString::from));
             if let Some(limit) = descriptors {
                 // The manager cannot raise this limit.
@@ -91,7 +96,7 @@ impl System {
         }
         processes.managers.iter_mut().try_for_each(Process::try_start)?;
         let caller = Caller::new(HONEST, &fs::read(processes.authority())?, None);
-        let mut system = System { addresses, caller, processes, files };
+        let mut system = System { addresses, caller, operations, processes, files };
         system.settle().await?;
         Ok(system)
     }
@@ -153,7 +158,7 @@ impl System {
 
     /// Returns a manager's page of metrics.
     pub(crate) async fn metrics(&self, index: usize) -> anyhow::Result<String> {
-        let connection = self.caller.connect(self.addresses[index].rest).await?;
+        let connection = self.caller.connect(self.operations[index]).await?;
         let (_, page) = connection.send(Method::GET, "/metrics", None, Bytes::new()).await?;
         Ok(String::from_utf8_lossy(&page).into_owned())
     }

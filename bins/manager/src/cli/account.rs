@@ -4,7 +4,6 @@ use std::process::ExitCode;
 
 use chrono::{DateTime, Local};
 use clap::{Args, Subcommand};
-use raft_core_ops::admin::query::ANSWER_TIMEOUT;
 use serde_json::{Value, json};
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{
@@ -13,8 +12,7 @@ use telegraph_proto::admin::{
 };
 use telegraph_proto::invitation::{Fields, PREFIX};
 use telegraph_proto::text::printable;
-use telegraph_service::operator::overview::has_open_registration;
-use telegraph_service::operator::particulars::{node_at, refusal};
+use telegraph_service::operator::particulars::refusal;
 
 use crate::print;
 use crate::settings::args::SocketArgs;
@@ -45,7 +43,7 @@ pub(crate) enum AccountCommand {
         #[arg(long, required = true)]
         yes: bool,
     },
-    /// Print a code that allows one registration at managers with `--registration invite`.
+    /// Print a code that allows one registration.
     Invite {
         /// Print a link for `telegraph web`, which also has the managers' address and CA.
         #[arg(long)]
@@ -107,13 +105,6 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
                  invitation code without a link"
             );
             print::result(socket.json, &json!({ "code": code, "link": link }), text);
-            let cluster = node_at(&socket.data_dir()?, ANSWER_TIMEOUT).cluster().await;
-            if cluster.is_ok_and(|it| has_open_registration(&it)) {
-                print::warning(
-                    "anybody can register without this invitation. To require one, give all \
-                     managers `--registration invite`",
-                );
-            }
         }
         AccountCommand::RevokeInvitation { code, socket } => {
             let mut manager = socket.connect().await?;

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use identity_store::{AdminAction, Command};
 use serde_json::json;
-use telegraph_service::{Access, ManagerConfig, Route, routes, unix_ms};
+use telegraph_service::{Access, ManagerConfig, Route, unix_ms};
 use telegraph_test_support::until;
 
 use crate::cases::{TestUsers, good_body, path_of};
-use crate::harness::{LONG, TestEnvironment, TestManager, alone, leader};
+use crate::harness::{LONG, TestEnvironment, TestManager, alone, client_routes, leader};
 use crate::user::TestUser;
 
 /// Name of the credential that any command may delete, which makes it an unknown one.
@@ -137,8 +137,8 @@ async fn try_all_credentials(route: &Route) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_route_serves_the_owner_of_a_live_session_and_no_other_credential() {
-    for some in routes().chunks(6) {
-        futures_util::future::join_all(some.iter().map(try_all_credentials)).await;
+    for some in client_routes().chunks(6) {
+        futures_util::future::join_all(some.iter().copied().map(try_all_credentials)).await;
     }
 }
 

@@ -256,10 +256,11 @@ async fn a_manager_whose_node_has_ended_sends_its_clients_elsewhere() {
     let token = alice.register_and_connect(&server).await;
     server.manager.node().halt().await;
     until("the view is closed", async || server.manager.reader().counts().is_err()).await;
-    for path in ["/users/alice", "/account", "/metrics"] {
+    for path in ["/users/alice", "/account"] {
         let refused = server.send_request("GET", path, Some(&token), None).await;
         assert_eq!(refused.status, 503, "{path}: {refused:?}");
     }
+    assert_eq!(server.manager.metrics(), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,7 +10,7 @@ use rustls::ClientConfig;
 use serde_json::Value;
 use telegraph_service::certs::SERVER_NAME;
 use telegraph_service::testing::{Plan, tls};
-use telegraph_service::{Manager, ManagerConfig};
+use telegraph_service::{Manager, ManagerConfig, Route, routes};
 use telegraph_test_support::until;
 
 /// Time limit for any step, even on a very busy machine.
@@ -107,6 +107,11 @@ pub(crate) async fn alone_with(
     let server = Box::pin(environment.start_with(config)).await;
     server.wait_until_ready().await;
     (environment, server)
+}
+
+/// Returns the routes that the clients' port serves.
+pub(crate) fn client_routes() -> Vec<&'static Route> {
+    routes().iter().filter(|route| route.path != "/metrics").collect()
 }
 
 pub(crate) async fn shut_down(all: Vec<TestManager>) {

@@ -44,8 +44,8 @@ async fn the_documented_metrics_are_those_of_the_page() {
     let mut missing = documented.clone();
     until("all documented metrics have appeared", async || {
         for server in &all {
-            let page = server.send_request("GET", "/metrics", None, None).await;
-            for row in rows_of(page.body.as_str().unwrap()) {
+            let page = server.manager.metrics().unwrap();
+            for row in rows_of(&page) {
                 assert!(
                     documented.contains(row.as_str()),
                     "docs/operating/metrics.md lacks\n{row}"

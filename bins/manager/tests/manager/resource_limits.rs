@@ -73,8 +73,7 @@ async fn whoever_takes_all_connections_only_throws_out_himself() {
     let ended = timeout(STEP_TIMEOUT, connections[0].read_u8()).await;
     assert!(ended.expect("closed, not kept").is_err());
     assert_eq!(status_for_new_client(&environment, &server, "/cluster").await, 200);
-    let metrics = server.send_request("GET", "/metrics", None, None).await;
-    let metrics = metrics.body.as_str().unwrap();
+    let metrics = server.manager.metrics().unwrap();
     assert!(metrics.contains("telegraph_connections_displaced_total 36\n"), "{metrics}");
     server.manager.shutdown().await.unwrap();
 }

@@ -6,7 +6,8 @@ use telegraph_service::{Access, ProblemKind, Route, routes};
 
 use crate::cases::{Case, TestUsers, good_body, path_of, specific_cases};
 use crate::harness::{
-    LONG, TestEnvironment, TestManager, TestResponse, alone, leader, read_response, shut_down,
+    LONG, TestEnvironment, TestManager, TestResponse, alone, client_routes, leader, read_response,
+    shut_down,
 };
 use crate::user::TestUser;
 
@@ -128,7 +129,7 @@ async fn each_route_refuses_each_kind_of_bad_input_and_changes_nothing() {
     assert!(tried > 180, "only {tried} were tried");
     // Valid requests succeed, so the others failed because of their input, not of how they were
     // sent.
-    for route in routes() {
+    for route in client_routes() {
         if route.path == "/account" && route.method == "DELETE" {
             continue;
         }
@@ -145,7 +146,7 @@ async fn each_route_refuses_each_kind_of_bad_input_and_changes_nothing() {
 async fn other_methods_and_other_paths_are_refused_as_problems() {
     let (_environment, server) = alone().await;
     let users = TestUsers::create(&server).await;
-    for route in routes() {
+    for route in client_routes() {
         let path = path_of(route, &users);
         for method in ["GET", "POST", "PUT", "DELETE", "PATCH"] {
             let known = routes().iter().any(|r| r.path == route.path && r.method == method);
@@ -287,8 +288,8 @@ async fn requests_are_named_and_operations_answered() {
     assert_eq!(cluster.message()["leader"], 1);
     let document = read_response(get("/openapi.json").send().await.unwrap()).await;
     assert_eq!(document.body["openapi"], "3.1.0");
-    let metrics = read_response(get("/metrics").send().await.unwrap()).await;
-    let metrics = metrics.body.as_str().unwrap();
+    assert_eq!(get("/metrics").send().await.unwrap().status(), 404);
+    let metrics = server.manager.metrics().unwrap();
     for line in ["raft_", "telegraph_accounts 0", "route=\"/livez\",status=\"200\""] {
         assert!(metrics.contains(line), "{line} in {metrics}");
     }
@@ -302,11 +303,10 @@ async fn alerts_and_dashboard_ask_for_metrics_that_exist() {
     let environment = TestEnvironment::new(3, LONG);
     let all = environment.start_all().await;
     let server = &all[leader(&all).await];
-    let page = server.client.get(format!("{}/metrics", server.base)).send().await.unwrap();
     let mut config = RelayConfig::at("127.0.0.1:0".parse().unwrap());
     config.operations_listen = None;
     let relay = Relay::bind(config, &RelayKey::generate().unwrap()).unwrap();
-    let page = page.text().await.unwrap() + &relay.metrics();
+    let page = server.manager.metrics().unwrap() + &relay.metrics();
     for file in ["alerts.yml", "alerts_test.yml", "dashboard.json"] {
         let path = format!("{}/../../deploy/monitoring/{file}", env!("CARGO_MANIFEST_DIR"));
         let queries = std::fs::read_to_string(path).unwrap();

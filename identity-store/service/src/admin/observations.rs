@@ -10,9 +10,6 @@ use crate::clock::{is_future, rfc3339, unix_ms};
 use crate::config::RegistrationPolicy;
 use crate::edge::state::Edge;
 
-/// Name of the observation of a manager at which anybody can register.
-pub(crate) const OPEN_REGISTRATION: &str = "registration";
-
 const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is, or in Swarm \
                      `renew_roster` (docs/operating/roster.md)";
 const FORCE: &str = "when all managers vote, compare their keys and run `telegraph-manager roster \
@@ -52,7 +49,7 @@ fn timing(count: u64, seconds: f64) -> Timing {
 
 fn registration(api: &Api) -> Option<Check> {
     (api.registration == RegistrationPolicy::Open).then(|| Check {
-        name: OPEN_REGISTRATION.into(),
+        name: "registration".into(),
         is_met: true,
         detail: "open to anybody, without an invitation".into(),
     })

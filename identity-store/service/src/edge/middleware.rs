@@ -92,10 +92,10 @@ fn admit_request(
                 "this port is for operators; send API requests to the --rest-listen address",
             ));
         }
-        _ if uri.path() == "/metrics" && edge.limits.operations.is_some() => {
+        _ if uri.path() == "/metrics" => {
             return Err(Failure::new(
                 ProblemKind::NotFound,
-                "metrics are served at the --operations-listen address",
+                "metrics are served only at the --operations-listen address",
             ));
         }
         _ => {}

@@ -6,13 +6,6 @@ pub use raft_core_ops::admin::overview::{
 use telegraph_proto::admin::{ClusterStatus, Member};
 
 use crate::admin::name;
-use crate::admin::observations::OPEN_REGISTRATION;
-
-/// Returns `true` if anybody can register at one of the managers. Those before 0.1.2 do not say.
-pub fn has_open_registration(cluster: &ClusterStatus) -> bool {
-    let all = cluster.members.iter().flat_map(|it| &it.status);
-    all.flat_map(|it| &it.observations).any(|it| it.name == OPEN_REGISTRATION)
-}
 
 /// Returns `true` if a manager has an unmet observation of this name.
 pub fn asks_for(cluster: &ClusterStatus, name: &str) -> bool {

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
 use crate::certs::{Authority, generate_authority};
-use crate::config::ManagerConfig;
+use crate::config::{ManagerConfig, RegistrationPolicy};
 use crate::limits::limiter::LoginLimit;
 
 /// Managers with the ids from 1. Their ports stay reserved until this value is dropped.
@@ -23,7 +23,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Plans a fixed list of managers with cheap password hashes and generous limits on logins.
+    /// Plans a fixed list of managers with open registration, cheap password hashes and generous
+    /// limits on logins.
     pub fn new(count: u64, ip: Ipv4Addr, directory: TempDir) -> anyhow::Result<Self> {
         let authority = generate_authority()?;
         let credentials = authority.issue(&[])?;
@@ -50,6 +51,7 @@ impl Plan {
                 discovery_listen: None,
                 presence_interval: Duration::from_millis(50),
                 bcrypt_cost: 4,
+                registration: RegistrationPolicy::Open,
                 login_limit: LoginLimit { burst: 200, ..LoginLimit::default() },
                 network_limit: LoginLimit { burst: 2000, ..LoginLimit::default() },
                 ..ManagerConfig::default()

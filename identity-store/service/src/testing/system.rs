@@ -40,16 +40,21 @@ impl Ports {
         (0..managers).map(|_| Self { raft: free_address(), rest: free_address() }).collect()
     }
 
-    /// Returns the settings of a manager at these ports, with its two directories.
+    /// Returns the settings of a manager at these ports, with its two directories. Anybody can
+    /// register there, which is the default only on loopback.
     pub fn settings(self, data: &str, certificates: &str) -> Vec<String> {
-        vec![
+        let mut settings = vec![
             format!("--raft-listen={}", self.raft),
             format!("--rest-listen={}", self.rest),
             format!("--data-dir={data}"),
             format!("--ca={certificates}/ca.pem"),
             format!("--cert={certificates}/manager.pem"),
             format!("--key={certificates}/manager.key"),
-        ]
+        ];
+        if !self.rest.ip().is_loopback() {
+            settings.push("--registration=open".into());
+        }
+        settings
     }
 }
 

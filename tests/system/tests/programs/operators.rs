@@ -15,3 +15,4 @@ mod pasts;
 mod plain_backups;
 mod recoveries;
 mod site;
+mod strangers;

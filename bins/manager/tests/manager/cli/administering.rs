@@ -70,9 +70,7 @@ fn the_log_level_changes_while_the_manager_runs_and_every_act_is_recorded() {
     development.wait_until_ready();
     assert_eq!(run(&["account", "delete", "alice"]).0, 2, "it has to be confirmed");
     assert_eq!(run(&["account", "delete", "alice", "--yes"]).0, 1);
-    let (_, invited) = run(&["account", "invite"]);
-    let (code, warning) = invited.split_once('\n').unwrap();
-    assert!(warning.contains("anybody can register"), "{invited}");
+    let (_, code) = run(&["account", "invite"]);
     assert_eq!(run(&["account", "revoke-invitation", code.trim()]).0, 0);
     assert!(run(&["account", "list"]).1.starts_with("USERNAME"));
     assert!(run(&["compact"]).1.starts_with("compacted the account database"));

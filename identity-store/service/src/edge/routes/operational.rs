@@ -36,7 +36,7 @@ pub(super) const ROUTES: &[Route] = &[
         method: "GET",
         path: "/metrics",
         access: Open,
-        summary: "Counters and gauges for Prometheus. Not found if operators have their own port.",
+        summary: "Counters and gauges for Prometheus. Only the operators' port serves them.",
         request: None,
         query: &[],
         reply: "text",

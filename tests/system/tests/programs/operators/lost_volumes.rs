@@ -92,7 +92,7 @@ fn a_fixed_list_forms_its_cluster_only_once_the_backups_are_gone() {
 #[test]
 fn the_backups_of_a_reinstallation_stand_out_although_it_has_the_same_cluster_id() {
     with_both(|site| {
-        let manager = format!("{} --snapshot-after 2", listed(site, 0, 1));
+        let manager = format!("{} --registration open --snapshot-after 2", listed(site, 0, 1));
         let flags = site.either(manager, format!("--dev --rest-listen {}", site.rest[0]));
         fs::create_dir(site.path("backups")).unwrap();
         let node = site.serve(0, &flags);

@@ -11,7 +11,7 @@ use raft_core::{Context, StateMachine};
 use raft_core_host::Host;
 use raft_core_host::embedded::{Operator, Settings};
 use serde::{Deserialize, Serialize};
-use telegraph_service::{BackupSchedule, Manager, ManagerConfig, certs};
+use telegraph_service::{BackupSchedule, Manager, ManagerConfig, RegistrationPolicy, certs};
 use telegraph_test_support::clean_command;
 use tokio::runtime::Runtime;
 use tracing::level_filters::LevelFilter;
@@ -68,6 +68,7 @@ async fn run_manager(raft: &str, rest: &str) {
     config.node.tls = Some(certs::Files::of("certs".as_ref()).read().unwrap());
     config.rest_listen = rest.parse().unwrap();
     config.discovery_listen = None;
+    config.registration = RegistrationPolicy::Open;
     let every = Duration::from_hours(1);
     config.backups = Some(BackupSchedule { directory: "backups".into(), every, keep: 1 });
 

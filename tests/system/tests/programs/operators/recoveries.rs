@@ -75,7 +75,8 @@ fn data_is_abandoned_beside_a_cluster_that_was_restored_but_not_beside_an_empty_
 #[test]
 fn a_rival_shows_in_the_metrics_while_it_answers_and_stops_nothing() {
     with_both(|site| {
-        let _own = site.serve(0, &site.flags(0, 1));
+        let own = site.either(format!("--operations-listen {}", site.operations), String::new());
+        let _own = site.serve(0, &format!("{} {own}", site.flags(0, 1)));
         site.write("https", "alice");
         assert!(site.metrics().contains("\nraft_rival_nodes 0\n"));
 

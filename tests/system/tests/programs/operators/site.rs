@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Output};
 
 use serde_json::Value;
 use telegraph_service::testing::{BUSY_ROUND_TRIP, assert_no_crash};
@@ -25,6 +25,8 @@ pub(super) struct Site {
     directory: TempDir,
     pub(super) raft: [String; 3],
     pub(super) rest: [String; 3],
+    /// The address for the `--operations-listen` of a manager `n0`.
+    pub(super) operations: String,
     /// The S3 store of all commands.
     pub(super) store: Option<SocketAddr>,
 }
@@ -60,6 +62,7 @@ impl Site {
             directory: TempDir::new().unwrap(),
             raft: addresses(),
             rest: addresses(),
+            operations: format!("127.0.0.1:{}", free_port()),
             store: None,
         };
         site.ends("certs init --dir certs", 0, "ca.key");
@@ -187,12 +190,7 @@ impl Site {
         self.comes_to("health", 0, "");
         let address = &self.rest[0];
         if self.kind == Kind::Manager {
-            fs::write(self.path("password"), "a password for this test").unwrap();
-            let mut client = clean_command(built("telegraph"));
-            client.args(["--profile", name, "--password-file", "password", "--manager", address]);
-            client.arg(format!("--timeout={}", PATIENCE.as_secs()));
-            client.args(["--ca", "certs/ca.pem", "register", name]).current_dir(&self.directory);
-            let output = client.output().unwrap();
+            let output = self.register(name, &[]);
             return assert!(output.status.success(), "{}", shown(&output));
         }
         let request = self.client().post(format!("{scheme}://{address}/v1/commands"));
@@ -202,9 +200,23 @@ impl Site {
         assert_eq!(sent.unwrap().status(), 200);
     }
 
+    /// Tries to register a person at the manager `n0`, with further flags.
+    pub(super) fn register(&self, name: &str, flags: &[&str]) -> Output {
+        fs::write(self.path("password"), "a password for this test").unwrap();
+        let mut client = clean_command(built("telegraph"));
+        client.args(["--profile", name, "--password-file", "password", "--manager", &self.rest[0]]);
+        client.arg(format!("--timeout={}", PATIENCE.as_secs()));
+        client.args(["--ca", "certs/ca.pem", "register", name]).current_dir(&self.directory);
+        client.args(flags).output().unwrap()
+    }
+
     /// Returns the metrics of `n0`.
     pub(super) fn metrics(&self) -> String {
-        let url = format!("https://{}/metrics", self.rest[0]);
+        self.metrics_at(self.either(self.operations.as_str(), self.rest[0].as_str()))
+    }
+
+    pub(super) fn metrics_at(&self, address: &str) -> String {
+        let url = format!("https://{address}/metrics");
         let fetching =
             async { self.client().get(url).timeout(PATIENCE).send().await?.text().await };
         tokio::runtime::Runtime::new().unwrap().block_on(fetching).unwrap()
