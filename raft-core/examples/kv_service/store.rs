@@ -20,6 +20,7 @@ use raft_core::query::QueryTypes;
 use raft_core::state_machine::{
     Declaration, Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
+use raft_core_disk::{Disk as _, RealDisk};
 use redb::{
     Database, DatabaseError, ReadTransaction, ReadableDatabase as _, ReadableTable as _,
     StorageError, TableDefinition, WriteTransaction,
@@ -325,6 +326,11 @@ fn join(writer: JoinHandle<Result<(), redb::Error>>) -> Result<(), redb::Error> 
 }
 
 fn create(path: &Path) -> Result<Database, DatabaseError> {
+    // redb would create the file for all to read.
+    match RealDisk.create(path) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => RealDisk.restrict_dir(path),
+        created => drop(created?),
+    }
     Database::builder().set_cache_size(CACHE_BYTES).create(path)
 }
 

@@ -27,6 +27,7 @@ mod schema;
 mod state;
 mod store;
 mod syntax;
+mod system;
 mod writer;
 
 pub use error::{Error, Rejected};

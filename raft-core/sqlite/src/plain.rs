@@ -19,6 +19,7 @@ use crate::machine::SqliteMachine;
 use crate::schema::{self, Object, quote};
 use crate::state::{self, Migrated, State};
 use crate::store::Store;
+use crate::system;
 
 /// A database as the engine's import takes it. That only asks for the records and one snapshot.
 struct Source {
@@ -67,7 +68,8 @@ impl<M: SqliteMachine> Store<M> {
         };
         let (migrated, view) = open().map_err(|error| error.at(database))?;
 
-        fs::File::create_new(plain).map_err(|error| Error::io(error).at(plain))?;
+        system::open_private(fs::OpenOptions::new().create_new(true), plain)
+            .map_err(|error| Error::io(error).at(plain))?;
         if let Err(error) = File::new::<M>(plain).and_then(|file| copy(view, &file)) {
             let _ = fs::remove_file(plain);
             return Err(error.at(plain));

@@ -1,5 +1,7 @@
 //! The one connection that changes a node's database.
 
+use std::fs::OpenOptions;
+
 use bytes::Bytes;
 use raft_core::Context;
 use raft_core::command::Protocol;
@@ -16,6 +18,7 @@ use crate::image::{self, Image};
 use crate::machine::{Input, SqliteMachine};
 use crate::schema;
 use crate::state::{self, State};
+use crate::system;
 
 /// Raft's log makes each write durable. A restore grows the WAL to the size of the database, and
 /// the limit shrinks it again.
@@ -42,14 +45,18 @@ pub(crate) struct Writer {
 impl Writer {
     /// Creates the database if it does not exist. Changes none that it refuses.
     pub(crate) fn open(file: &File) -> Result<Writer, Error> {
-        let mut db =
-            file.open(OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_CREATE)?;
+        // To open and close an existing file would release this process's locks on it.
+        if !file.path.exists() {
+            system::open_private(OpenOptions::new().create(true), &file.path).map_err(Error::io)?;
+        }
+        let mut db = file.open(OpenFlags::SQLITE_OPEN_READ_WRITE)?;
         let is_new = !state::exists(&db)?;
         if !is_new {
             state::check_format(&db)?;
         } else if !schema::objects(&db)?.is_empty() {
             return Err(Error::Unreplicated);
         }
+        system::close_to_others(&file.path);
 
         // Without a WAL, snapshots and readers would block `apply`.
         if schema::texts(&db, "PRAGMA journal_mode = WAL", [])? != ["wal"] {

@@ -3,12 +3,13 @@
 //!
 //! Each file follows a line with its size and name, and stays encrypted. An empty line ends them.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufRead, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use raft_core::offline::join::Moment;
+use raft_core_disk::{Disk as _, RealDisk};
 use tempfile::NamedTempFile;
 use tokio::task::spawn_blocking;
 
@@ -132,7 +133,10 @@ pub(super) fn unpack(mut bundle: impl BufRead, directory: &Path) -> Result<()> {
         let name = backup.or(PieceName::parse(name).map(|it| it.to_string())).context(damaged)?;
 
         let file = directory.join(name);
-        fs::create_dir_all(file.parent().unwrap_or(directory))?;
+        if let Some(folder) = file.parent().filter(|it| !it.is_dir()) {
+            // Only its owner can enter it, and so read the files.
+            RealDisk.create_dir(folder)?;
+        }
         let copied = io::copy(&mut bundle.by_ref().take(size), &mut File::create_new(file)?)?;
         ensure!(copied == size, damaged);
     }

@@ -105,3 +105,29 @@ pub(crate) fn set_back(db: &rusqlite::Connection, copy: &std::path::Path) {
         db.execute_batch(&sql).unwrap();
     }
 }
+
+#[test]
+#[cfg(unix)]
+fn other_users_can_read_neither_a_database_nor_its_export() {
+    use std::fs::{self, Permissions};
+    use std::os::unix::fs::PermissionsExt as _;
+    use std::path::PathBuf;
+
+    let mode = |file: &PathBuf| fs::metadata(file).unwrap().permissions().mode() & 0o777;
+    let member = Member::with(SCHEMA);
+    let files = ["node.db", "node.db-wal", "node.db-shm"].map(|name| member.beside(name));
+    assert_eq!(files.each_ref().map(mode), [0o600; 3]);
+
+    let exported = member.beside("exported.db");
+    Store::<Script>::export(&member.path, &exported).unwrap();
+    assert_eq!(mode(&exported), 0o600);
+
+    // An earlier release has left this mode, and a reader keeps the WAL across the restart.
+    let reader = member.outside();
+    query(&reader, "SELECT n FROM t").unwrap();
+    for file in &files {
+        fs::set_permissions(file, Permissions::from_mode(0o644)).unwrap();
+    }
+    let _restarted = member.restart();
+    assert_eq!(files.each_ref().map(mode), [0o640; 3]);
+}

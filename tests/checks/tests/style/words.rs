@@ -39,6 +39,7 @@ const NAMED: [Named; 10] = [
             "raft-core/ops/",
             "raft-core/sim/src/system.rs",
             "raft-core/sqlite/examples/",
+            "raft-core/sqlite/src/system.rs",
         ],
         why: "these crates also build for Windows",
     },

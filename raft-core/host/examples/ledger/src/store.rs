@@ -1,6 +1,8 @@
 //! Presents the SQLite file to raft-core.
 
+use std::fs::{self, File, Permissions};
 use std::io::{BufRead as _, BufReader, BufWriter, Read, Write};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -34,6 +36,7 @@ pub struct Store {
 
 impl Store {
     pub fn open(path: &Path) -> anyhow::Result<Store> {
+        keep_private(path)?;
         let mut db = ledger::open(path)?;
         check_exported(&db)?;
 
@@ -47,6 +50,15 @@ impl Store {
              CREATE TABLE IF NOT EXISTS raft_commits AS SELECT 0 AS count",
         )?;
         Ok(Store { commits: commits(&db)?, db, path: path.into() })
+    }
+}
+
+/// SQLite would let every user read the file. It gives a new WAL the same mode.
+fn keep_private(path: &Path) -> std::io::Result<()> {
+    match path.metadata().map(|it| it.mode()) {
+        Ok(mode) if mode & 0o007 == 0 => Ok(()),
+        Ok(mode) => fs::set_permissions(path, Permissions::from_mode(mode & 0o770)),
+        Err(_) => File::options().write(true).create_new(true).mode(0o600).open(path).map(drop),
     }
 }
 
