@@ -118,6 +118,9 @@ pub struct OwnAccount {
     pub credential_version: u64,
     /// Devices that have logged in, oldest first; the newest 16.
     pub devices: Vec<Device>,
+    /// Id of the device that has made the key, if no other one is known to have had it. Null after
+    /// a login on another device, and after a deletion of the account.
+    pub sole_device_id: Option<String>,
 }
 
 /// Device of an account.
@@ -261,6 +264,9 @@ pub struct RecoveryKey {
     pub sequence: u64,
     /// Credential version that the recovery replaces.
     pub credential_version: u64,
+    /// Id of the device that has made the key, if no other one is known to have had it. Null after
+    /// a login on another device, and after a deletion of the account.
+    pub sole_device_id: Option<String>,
 }
 
 /// Body of `POST /recovery`.

@@ -25,7 +25,7 @@ use telegraph_sdk::options::Options;
 
 use crate::cli::remote::BrowsersAction;
 use crate::cli::rest_body::RestCall;
-use crate::cli::safekeeping::{Deletion, Safekeeping};
+use crate::cli::safekeeping::{Deletion, PasswordChange, Safekeeping};
 use crate::cli::staying::{OnlineSettings, PageSettings, RunSettings, ScreenSettings};
 
 /// Sends messages directly to other users, found through a server.
@@ -235,15 +235,14 @@ pub(crate) enum Command {
     Request(Request),
     #[command(flatten)]
     Safekeeping(Safekeeping),
-    /// Changes the password. All other sessions end. Only `recover --new-key` shuts out a thief.
-    Passwd {
-        /// Reads the new password from a file.
-        #[arg(long, value_name = "FILE", env = "TELEGRAPH_NEW_PASSWORD_FILE")]
-        new_password_file: Option<PathBuf>,
-    },
+    /// Changes the password, ends all other sessions, and shuts out your other devices.
+    ///
+    /// If another device may have your key, you get a new one. That needs the recovery code, and
+    /// prints a new code, once.
+    Passwd(PasswordChange),
     /// Deletes the account, and its messages here. The username stays taken.
     ///
-    /// For 30 days, `recover` brings back name and key, but no messages. With --final, or with
+    /// For 30 days, `recover` brings back the account, but no messages. With --final, or with
     /// a server whose upgrade is not finished, the deletion cannot be undone.
     DeleteAccount(Deletion),
     /// Lists sessions, or ends one.

@@ -4,6 +4,7 @@ mod access;
 mod browsers;
 mod faces;
 mod history_printer;
+mod passwords;
 mod secrets;
 mod settings;
 mod telemetry;
@@ -17,9 +18,7 @@ use clap::{CommandFactory, ValueEnum};
 use futures_util::future::LocalBoxFuture;
 use peer_messaging::{MAX_TEXT_BYTES, MessageId};
 use telegraph_interface::commands::Request;
-use telegraph_interface::commands::account::{
-    DeleteAccount, Passwd, Revoke, RevokeOthers, Sessions,
-};
+use telegraph_interface::commands::account::{DeleteAccount, Revoke, RevokeOthers, Sessions};
 use telegraph_interface::commands::arguments::TargetStage;
 use telegraph_interface::commands::files::{FileCommand, Files};
 use telegraph_interface::commands::history::{HistoryPage, Read, Search};
@@ -40,7 +39,6 @@ use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::{self, ClientError};
 use telegraph_sdk::options::Options;
-use telegraph_sdk::password::Password;
 use telegraph_sdk::profile::Profile;
 
 use crate::cli::remote::PREVIEW_ARGUMENT;
@@ -48,6 +46,7 @@ use crate::cli::safekeeping::{Deletion, Safekeeping};
 use crate::cli::staying::{OnlineSettings, RunSettings};
 use crate::cli::{Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction};
 use crate::program::history_printer::HistoryPrinter;
+use crate::program::secrets::secret;
 use crate::program::settings::{choose_proxy, describe_settings, options};
 use crate::prompt;
 
@@ -105,7 +104,7 @@ async fn dispatch(version: &'static str) -> Result<u8, CommandError> {
             return access::login(global, options, username.as_deref()).await;
         }
         Command::Safekeeping(Safekeeping::Recover(it)) => {
-            return access::recover(global, options, it).await;
+            return Box::pin(passwords::recover(global, options, it)).await;
         }
         Command::Safekeeping(Safekeeping::Restore(it)) => {
             return access::restore(global, options, it).await;
@@ -118,6 +117,7 @@ async fn dispatch(version: &'static str) -> Result<u8, CommandError> {
         }
         Command::Browsers { action } => browsers::run(options, action, global.json).await?,
         _ if !Profile::has_account(&options.profile) => return Err(ClientError::NoAccount.into()),
+        Command::Passwd(it) => return Box::pin(passwords::change(global, options, it)).await,
         Command::RestBody(call) => access::rest_body(global, options, call).await?,
         Command::Run(settings) => return Box::pin(stay_online(global, options, settings)).await,
         Command::Chat { screen, run } => {
@@ -218,12 +218,6 @@ async fn execute(global: &Global, options: Options, command: Command) -> Result<
             .await
             .and_then(|it| it.print(global.json).map(|()| it.exit_code()))
     };
-    if let (Request::Passwd(_), Ok(_), Some(file)) = (&request, &outcome, &global.password_file)
-        && file.is_file()
-        && !global.json
-    {
-        output::note(&t!("password-file-outdated", path = file.display()));
-    }
     executor.finish().await?;
     outcome
 }
@@ -263,11 +257,6 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
             Some(SessionsAction::Revoke { id }) => Revoke { session_id: id }.into(),
             Some(SessionsAction::RevokeOthers) => RevokeOthers {}.into(),
         },
-        Command::Passwd { new_password_file } => {
-            let old = password(global.password_file.as_deref())?;
-            let new = secrets::new_password(new_password_file.as_deref())?;
-            Request::Passwd(Passwd { old: secret(&old), new: secret(&new) })
-        }
         Command::DeleteAccount(Deletion { yes, is_final, code_file }) => {
             let is_final = is_final || code_file.is_some();
             if !yes {
@@ -309,10 +298,6 @@ fn archive_request(command: Safekeeping) -> Result<Request, CommandError> {
         }
         _ => unreachable!("`dispatch` runs the other commands itself"),
     })
-}
-
-fn secret(password: &Password) -> Secret {
-    Secret(password.expose().to_owned())
 }
 
 /// Reads a message from stdin. A line break at its end is not part of the message.

@@ -171,6 +171,7 @@ async fn the_recovery_code_replaces_the_password_once_and_ends_other_sessions() 
     }
     new.ok("passwd --new-password-file password");
     site.file("second.code", unseen.recovery_code.as_bytes());
+    site.file("password", b"a password for the next key");
     assert_ne!(alice.ok(&recover("second.code"))["recovery_code"], *unseen.recovery_code);
     assert_eq!(alice.history()[0]["text"], "remembered");
 }

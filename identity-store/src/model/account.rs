@@ -75,6 +75,15 @@ impl Account {
         body.addresses.iter().filter_map(|address| address.parse().ok()).collect()
     }
 
+    /// Returns the device that has registered the key, if no other one has logged in with it.
+    /// A deletion erases the list of devices, so a revived account has no such device.
+    pub fn sole_device(&self) -> Option<DeviceId> {
+        match &self.devices[..] {
+            [only] if only.added_unix_ms == self.created_unix_ms => Some(only.device_id),
+            _ => None,
+        }
+    }
+
     /// Removes an address that belongs to another device: the active device would never see the
     /// messages sent there.
     pub(crate) fn drop_address_of_other_device(&mut self, device: DeviceId) {

@@ -55,10 +55,10 @@ standing =
 marked = marked as read
 revoked = session ended
 logged-out = logged out; account and messages stay in this profile
-password-changed = password changed; every other session has ended. If somebody knew the old one, only `telegraph recover --new-key` shuts them out
+password-changed = password changed; every other session has ended
 account-deleted =
     { $recoverable ->
-        [true] account deleted. For 30 days, `telegraph recover NAME` with the recovery code brings back name and key, but no messages
+        [true] account deleted. For 30 days, `telegraph recover NAME` with the recovery code brings back the account, but no messages
         [false] account deleted for ever
        *[other] account deleted
     }
@@ -542,8 +542,8 @@ ui-delete-account = Delete the account
 ui-delete-message = Delete this message?
 ui-delete-conversation = Delete the conversation
 ui-delete-conversation-note = All its messages and files go from this device for ever, also those that wait to be sent. Copies elsewhere stay, and so do a verification and a block.
-ui-deletion-note = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back name and key, unless your server still awaits its upgrade. To confirm, type { $who }
-ui-sessions-note = One device is online at a time. If you do not know one of these, lock the page and reset your password with a new key.
+ui-deletion-note = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back the account, unless your server still awaits its upgrade. To confirm, type { $who }
+ui-sessions-note = One device is online at a time. If you do not know one of these, change your password.
 ui-first-login = first login
 ui-since = logged in
 ui-last-used = last used
@@ -727,7 +727,7 @@ profile-is-empty = The profile { $path } has no account. If `telegraph web` runs
 remote-flag-ignored = --{ $flag } has no effect without --remote-url, so the remote web UI is off.
 password-file-outdated = The file { $path } needs the new password, or Telegraph cannot go online with it after a restart.
 ui-password-changed = The password is changed. Unlock with the new one.
-ui-remote-passwd-note = Every browser then asks for the new password. If somebody else knows the old one, ask the person who runs this Telegraph to reset it with a new key.
+ui-remote-passwd-note = Every browser then asks for the new password.
 ui-pair-another = Pair another browser
 ui-browser-name = Its name, such as laptop
 ui-revoke-with-paired = Also revoke those that it paired: { $names }
@@ -822,20 +822,18 @@ ui-port-mapping = Ask the router to open a port
 
 ## Keys
 
-page-password-changed = password changed; every other session has ended
-ui-passwd-note = This does not shut out somebody who knows the old password. For that, lock the page and reset the password with a new key.
 page-account-deleted = account deleted
-confirm-recoverable = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back name and key, unless your server still awaits its upgrade. Type "delete":
+confirm-recoverable = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back the account, unless your server still awaits its upgrade. Type "delete":
 ui-deletion-code = Recovery code (optional): with it, the deletion is final at once
 mark-unconfirmed = key not confirmed
 contact-unconfirmed = Too few servers have confirmed that this is { $who }: compare safety numbers before you say anything private (`verify { $who }`).
 page-contact-unconfirmed = Too few servers have confirmed that this is { $who }: compare safety numbers before you say anything private.
 contact-rekeyed = { $who } has a new key since { $day } { $month } { $year }; earlier messages may be someone else's
 recovered-new-key = You have a new key. Contacts refuse the old one as soon as they learn of it; some, such as those who have verified you, must first accept the new one.
-recovered-same-key = If somebody knew an old password, only `telegraph recover --new-key` shuts them out.
+recovered-same-key = Your key is the same, so your contacts notice nothing.
 ui-theft = Could somebody else know your password?
 ui-theft-yes = Yes, give me a new key
-ui-theft-note = Only a new key shuts that person out. You keep your name, and only the contacts and messages that are on this computer. Your contacts see that the key has changed, and paired browsers are revoked.
+ui-theft-note = You also get a new key if another device may have yours.
 ui-actions = React, forward and more
 ui-forward = Forward
 ui-forwarded = Forwarded
@@ -891,7 +889,17 @@ error-key-strict = Too few servers confirm who that is: try again later, or ask 
 error-same-password = The old password would open the new key too: choose one that you have never used.
 error-other-password = The server has lost your last change of key: run `telegraph recover --new-key` again, and enter this profile's current password as the new password.
 page-error-other-password = The server has lost your last change of key: to repeat it, enter this profile's current password as the new password.
-error-no-key-log = Your server cannot change a key yet: reset only the password for now, and ask the person who runs it to finish its upgrade.
+error-no-key-log = Your server cannot change a key yet: add --keep-key to set only the password, and ask the person who runs it to finish its upgrade.
+page-error-no-key-log = Your server cannot change a key yet: choose “Keep my key” to set only the password, and ask the person who runs it to finish its upgrade.
+error-too-many-keys = You have changed your key 16 times, which is the limit: add --keep-key to set only the password.
+page-error-too-many-keys = You have changed your key 16 times, which is the limit: choose “Keep my key” to set only the password.
+error-key-shared = Another device may have your key, so the password is not changed. To shut that device out with a new key, run `telegraph passwd` at a terminal, or give your recovery code with --code-file. To change only the password, add --keep-key.
+page-error-key-shared = Another device may have your key, so the password is not changed yet. Enter your recovery code to shut that device out with a new key, or choose “Keep my key”.
+error-key-in-use = You need a new key, but a running `telegraph web`, `chat` or `run` uses this profile. End it and try again, or add --keep-key to change only the password.
+page-error-key-in-use = You need a new key, but this page uses a running “telegraph run” or “chat”. End that and try again, or choose “Keep my key”.
+key-shared = Another device may have your key, so you get a new one, which shuts that device out. To set only the password, cancel this and add --keep-key.
+new-key-effects = Your contacts will see that your key has changed, and some, such as those who have verified you, must accept the new one. You keep your name, and the contacts and messages that are here. You get a new recovery code, and other paired browsers are revoked.
+ui-keep-key = Keep my key, although other devices that have it can still write in my name
 error-roster-withheld = The server does not show the signed list of servers that this link names: try again later, and tell the person who invited you.
 error-confirm-conversation = nothing was deleted. This would remove all messages and files with { $who } from this device for ever, with the draft and what is not sent yet. To confirm, repeat the command with --yes
 error-short-code = no emoji has the short code { $text }: try :+1:, :heart: or :smile:

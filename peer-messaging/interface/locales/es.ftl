@@ -66,10 +66,10 @@ standing =
 marked = marcado como leído
 revoked = sesión cerrada
 logged-out = sesión cerrada; la cuenta y los mensajes siguen en este perfil
-password-changed = contraseña cambiada; las demás sesiones se han cerrado. Si alguien conocía la anterior, solo `telegraph recover --new-key` lo deja fuera
+password-changed = contraseña cambiada; las demás sesiones se han cerrado
 account-deleted =
     { $recoverable ->
-        [true] cuenta eliminada. Durante 30 días, `telegraph recover NOMBRE` con el código de recuperación devuelve el nombre y la clave, pero no los mensajes
+        [true] cuenta eliminada. Durante 30 días, `telegraph recover NOMBRE` con el código de recuperación devuelve la cuenta, pero no los mensajes
         [false] cuenta eliminada para siempre
        *[other] cuenta eliminada
     }
@@ -487,9 +487,10 @@ help-name--display_name = Nombre visible, como un solo argumento; vacío para qu
 help-peers = Lista los usuarios que están en línea
 help-whoami = Muestra la cuenta, la sesión y la conexión del perfil
 help-logout = Cierra la sesión. La cuenta y los mensajes siguen en el perfil
-help-passwd = Cambia la contraseña. Las demás sesiones se cierran. Solo `recover --new-key` deja fuera a un ladrón
+help-passwd = Cambia la contraseña, cierra las demás sesiones y deja fuera a tus otros dispositivos. Si otro dispositivo puede tener tu clave, recibes una nueva: eso requiere el código de recuperación, y muestra un código nuevo una sola vez
+help-passwd--code-file = Lee el código de recuperación de un archivo, si una clave nueva lo requiere
 help-passwd--new-password-file = Lee la contraseña nueva de un archivo
-help-delete-account = Elimina la cuenta y sus mensajes de aquí; el nombre sigue ocupado. Durante 30 días `recover` devuelve el nombre y la clave, salvo con --final o con un servidor sin actualizar
+help-delete-account = Elimina la cuenta y sus mensajes de aquí; el nombre sigue ocupado. Durante 30 días `recover` devuelve la cuenta, salvo con --final o con un servidor sin actualizar
 help-delete-account--yes = No pide confirmación
 help-sessions = Lista las sesiones, o cierra una
 help-revoke = Cierra una sesión por su id
@@ -656,7 +657,7 @@ transfer-later = No se ha perdido nada. Puede seguir mientras estés en línea: 
 help-revoke-others = Cierra todas las sesiones menos esta
 help--notify = Hace que el terminal suene (sound) o muestre además una notificación con el nombre del remitente (desktop) cuando llega un mensaje
 notification = Telegraph: mensaje de { $who }
-help-recover = Sustituye una contraseña olvidada o robada con el código de recuperación, y muestra un código nuevo una sola vez. Las demás sesiones terminan; los mensajes y los contactos del perfil se conservan, y un perfil nuevo no tiene ninguno. Si se interrumpe, repítelo en el mismo perfil
+help-recover = Sustituye una contraseña olvidada o robada con el código de recuperación, y muestra un código nuevo una sola vez. Si otro dispositivo puede tener tu clave, recibes una nueva. Las demás sesiones terminan; los mensajes y los contactos del perfil se conservan, y un perfil nuevo no tiene ninguno. Si se interrumpe, repítelo en el mismo perfil
 help-export = Escribe tu historial en un archivo: cifrado, o como JSON Lines o HTML. No incluye solicitudes, borradores, mensajes temporales ni la clave de la cuenta
 help-export--format = age (cifrado, con contactos y archivos), jsonl o html (sin cifrar). Si no se indica, el de un nombre que acabe en .jsonl o .html, y si no, age
 help-import = Añade los contactos, mensajes y archivos de una exportación cifrada tuya que falten aquí. Quedan donde ocurrieron; los que ya están reciben los cambios posteriores
@@ -848,8 +849,8 @@ ui-delete-account = Eliminar la cuenta
 ui-delete-message = ¿Eliminar este mensaje?
 ui-delete-conversation = Eliminar la conversación
 ui-delete-conversation-note = Todos sus mensajes y archivos desaparecen de este dispositivo para siempre, también los que esperan su envío. Se conservan las copias en otros lugares, la verificación y el bloqueo.
-ui-deletion-note = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve el nombre y la clave, salvo que tu servidor siga sin actualizar. Para confirmar, escribe { $who }
-ui-sessions-note = Solo hay un dispositivo en línea a la vez. Si no reconoces alguno, bloquea la página y restablece la contraseña con una clave nueva.
+ui-deletion-note = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve la cuenta, salvo que tu servidor siga sin actualizar. Para confirmar, escribe { $who }
+ui-sessions-note = Solo hay un dispositivo en línea a la vez. Si no reconoces alguno, cambia tu contraseña.
 ui-first-login = primer inicio de sesión
 ui-since = sesión iniciada
 ui-last-used = último uso
@@ -1041,7 +1042,7 @@ profile-is-empty = El perfil { $path } no tiene cuenta. Si `telegraph web` usa o
 remote-flag-ignored = --{ $flag } no tiene efecto sin --remote-url, así que la interfaz web remota está desactivada.
 password-file-outdated = El archivo { $path } necesita la contraseña nueva; si no, Telegraph no podrá conectarse con él tras un reinicio.
 ui-password-changed = La contraseña ha cambiado. Desbloquea con la nueva.
-ui-remote-passwd-note = Después, todos los navegadores piden la contraseña nueva. Si otra persona conoce la antigua, pide a quien administra este Telegraph que la restablezca con una clave nueva.
+ui-remote-passwd-note = Después, todos los navegadores piden la contraseña nueva.
 ui-pair-another = Vincular otro navegador
 ui-browser-name = Su nombre, como portátil
 ui-revoke-with-paired = Revocar también los que vinculó: { $names }
@@ -1155,10 +1156,8 @@ ui-port-mapping = Pedir al router que abra un puerto
 
 ## Keys
 
-page-password-changed = contraseña cambiada; las demás sesiones se han cerrado
-ui-passwd-note = Esto no deja fuera a quien conozca la contraseña anterior. Para eso, bloquea la página y restablece la contraseña con una clave nueva.
 page-account-deleted = cuenta eliminada
-confirm-recoverable = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve el nombre y la clave, salvo que tu servidor siga sin actualizar. Escribe "eliminar":
+confirm-recoverable = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve la cuenta, salvo que tu servidor siga sin actualizar. Escribe "eliminar":
 ui-deletion-code = Código de recuperación (opcional): con él, la eliminación es definitiva al instante
 mark-unconfirmed = clave sin confirmar
 contact-unconfirmed = Muy pocos servidores han confirmado que se trata de { $who }: comparad los números de seguridad antes de decir nada privado (`verify { $who }`).
@@ -1179,10 +1178,10 @@ contact-rekeyed =
        *[December] diciembre
     } de { $year }; los mensajes anteriores pueden ser de otra persona
 recovered-new-key = Tienes una clave nueva. Tus contactos rechazan la anterior en cuanto lo saben; algunos, como quienes te verificaron, deben aceptar antes la nueva.
-recovered-same-key = Si alguien conocía una contraseña anterior, solo `telegraph recover --new-key` lo deja fuera.
+recovered-same-key = Tu clave es la misma, así que tus contactos no notan nada.
 ui-theft = ¿Podría alguien más conocer tu contraseña?
 ui-theft-yes = Sí, quiero una clave nueva
-ui-theft-note = Solo una clave nueva deja fuera a esa persona. Conservas tu nombre, y solo los contactos y mensajes que estén en este equipo. Tus contactos ven que la clave ha cambiado, y los navegadores vinculados se revocan.
+ui-theft-note = También recibes una clave nueva si otro dispositivo puede tener la tuya.
 ui-actions = Reaccionar, reenviar y más
 ui-forward = Reenviar
 ui-forwarded = Reenviado
@@ -1238,7 +1237,17 @@ error-key-strict = Muy pocos servidores confirman quién es: inténtalo más tar
 error-same-password = La contraseña anterior abriría también la clave nueva: elige una que no hayas usado nunca.
 error-other-password = El servidor ha perdido tu último cambio de clave: ejecuta otra vez `telegraph recover --new-key` y usa como contraseña nueva la que abre este perfil.
 page-error-other-password = El servidor ha perdido tu último cambio de clave: repítelo usando como contraseña nueva la que abre este perfil.
-error-no-key-log = Tu servidor aún no puede cambiar una clave: restablece por ahora solo la contraseña y pide a quien administra el servidor que termine de actualizarlo.
+error-no-key-log = Tu servidor aún no puede cambiar una clave: añade --keep-key para cambiar solo la contraseña, y pide a quien administra el servidor que termine de actualizarlo.
+page-error-no-key-log = Tu servidor aún no puede cambiar una clave: elige «Conservar mi clave» para cambiar solo la contraseña, y pide a quien administra el servidor que termine de actualizarlo.
+error-too-many-keys = Has cambiado de clave 16 veces, que es el límite: añade --keep-key para cambiar solo la contraseña.
+page-error-too-many-keys = Has cambiado de clave 16 veces, que es el límite: elige «Conservar mi clave» para cambiar solo la contraseña.
+error-key-shared = Otro dispositivo puede tener tu clave, así que la contraseña no ha cambiado. Para dejarlo fuera con una clave nueva, ejecuta `telegraph passwd` en un terminal, o da tu código de recuperación con --code-file. Para cambiar solo la contraseña, añade --keep-key.
+page-error-key-shared = Otro dispositivo puede tener tu clave, así que la contraseña aún no ha cambiado. Escribe tu código de recuperación para dejarlo fuera con una clave nueva, o elige «Conservar mi clave».
+error-key-in-use = Necesitas una clave nueva, pero un `telegraph web`, `chat` o `run` en marcha usa este perfil. Termínalo y vuelve a intentarlo, o añade --keep-key para cambiar solo la contraseña.
+page-error-key-in-use = Necesitas una clave nueva, pero esta página usa un «telegraph run» o «chat» en marcha. Termínalo y vuelve a intentarlo, o elige «Conservar mi clave».
+key-shared = Otro dispositivo puede tener tu clave, así que recibes una nueva, que lo deja fuera. Para cambiar solo la contraseña, cancela y añade --keep-key.
+new-key-effects = Tus contactos verán que tu clave ha cambiado, y algunos, como quienes te verificaron, deberán aceptar la nueva. Conservas tu nombre, y los contactos y mensajes que están aquí. Recibes un código de recuperación nuevo, y los demás navegadores vinculados se revocan.
+ui-keep-key = Conservar mi clave, aunque otros dispositivos que la tengan puedan seguir escribiendo en mi nombre
 error-roster-withheld = El servidor no muestra la lista firmada de servidores que indica este enlace: inténtalo más tarde y avisa a quien te invitó.
 error-confirm-conversation = no se ha eliminado nada. Se borrarían para siempre de este dispositivo todos los mensajes y archivos con { $who }, el borrador y lo que aún no se ha enviado. Para confirmar, repite el comando con --yes
 error-several-emoji = una reacción debe ser un solo emoji, pero { $text } tiene varios: elige uno
@@ -1250,11 +1259,12 @@ help-delete-account--final = Pide el código de recuperación y elimina para sie
 help-delete-account--code-file = Lee el código de recuperación de un archivo. Implica --final
 help-delete-conversation = Elimina una conversación en este dispositivo: mensajes, archivos y borrador. El contacto se conserva
 help-delete-conversation--yes = Confirma la eliminación, que no se puede deshacer
-help-recover--new-key = Cambia también tu clave, para dejar fuera un dispositivo perdido o a quien conozca una contraseña tuya. Se conservan tu nombre y todo lo que hay en este perfil
+help--new-key = Cambia tu clave aunque no conste que otro dispositivo la tenga, para dejar fuera a un ladrón. Se conservan tu nombre y todo lo que hay en este perfil
+help--keep-key = Conserva tu clave. Tus contactos no notan nada, y otros dispositivos que la tengan pueden seguir escribiendo en tu nombre
 
 ## Restauraciones, relojes, proxies y memoria
 
-error-lost-by-restore = El servidor se restauró desde una copia y ya no tiene la cuenta, la contraseña o la clave de este perfil. Tus mensajes y contactos están a salvo. Repite en este perfil lo que hiciste después de la copia. Un registro: `telegraph register NOMBRE`. Una contraseña nueva: `telegraph login` con la anterior y luego `telegraph passwd`. Una recuperación o una clave nueva: `telegraph recover` o `telegraph recover --new-key`, con el código de recuperación anterior y la contraseña de este perfil. Si pusiste una contraseña en otro dispositivo, entra con esa.
+error-lost-by-restore = El servidor se restauró desde una copia y ya no tiene la cuenta, la contraseña o la clave de este perfil. Tus mensajes y contactos están a salvo. Repite en este perfil lo que hiciste después de la copia. Un registro: `telegraph register NOMBRE`. Una contraseña nueva: `telegraph login` con la anterior y luego `telegraph passwd`. Una recuperación o una clave nueva: `telegraph recover` con `--keep-key` o `--new-key`, el código de recuperación anterior y la contraseña de este perfil. Si pusiste una contraseña en otro dispositivo, entra con esa.
 secrets-restored = El servidor se restauró desde una copia, y tu contraseña o tu código de recuperación difieren allí de los que tenía este perfil. Si los cambiaste en otro dispositivo después de la restauración, valen los nuevos. Si no, han vuelto los anteriores, así que repite el cambio: `telegraph login` con la contraseña anterior y luego `telegraph passwd`, o `telegraph recover` con el código anterior.
 registered-again = La cuenta de { $username } vuelve a estar registrada, con la sesión abierta. Tu clave, tu código de recuperación, tus contactos y tus mensajes son los de antes.
 session-missing = No tienes sesión, así que los demás no pueden encontrarte: ejecuta `telegraph login`.

@@ -1,12 +1,12 @@
-// Pairing and unlocking of a remote browser (`src/remote/unlocking.rs`).
+// Pairing and unlocking of a remote browser (`src/remote/unlocking.rs`), and new passwords.
 
 import { bodyOf, openDialog } from './dialog.js';
-import { insist, say, signal } from './display.js';
+import { closeDialog, insist, say, signal } from './display.js';
 import { parse } from './patch.js';
 import * as push from './push.js';
-import { $, call, check, foreignAnswer } from './session.js';
+import { $, call, check, foreignAnswer, isRemote } from './session.js';
 
-/** Change of the password that is under way. It locks the page, which must await its answer. */
+/** Change of the password that is under way. A reload of the page must await its answer. */
 export let changing;
 
 const storedKey = () => JSON.parse(localStorage.secrets ?? '{}').credential?.split('.')[0];
@@ -96,11 +96,23 @@ export async function pairAnother(form) {
   openDialog('link', parse(await response.text()));
 }
 
+/** Shows the answer to a change of the password. That has locked a remote page. */
+function showChange(notice) {
+  if (isRemote) {
+    sessionStorage.notice = notice;
+    return signal('outdated');
+  }
+  closeDialog();
+  say(notice);
+}
+
 export function changePassword(form) {
-  changing = call('password', bodyOf(form)).then(async (response) => {
-    sessionStorage.notice = await response.text();
-    signal('outdated');
-  }).catch((error) => {
+  const answer = call('password', bodyOf(form)).then((response) => response.text());
+  changing = answer.then(showChange).catch((error) => {
+    if (error.code === 'error-key-shared') {
+      $('#key-shared', form).hidden = false;
+      form.code.focus();
+    }
     // If the change has taken effect all the same, the page locks without a further answer.
     const isUnsure = !error.code || error.code === 'error-password-unsure';
     if (isUnsure) sessionStorage.notice = form.dataset.unsure;

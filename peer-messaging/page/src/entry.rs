@@ -14,6 +14,7 @@ use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::client::invitation::ClusterLink;
+use telegraph_sdk::client::recovery::KeyChoice;
 use telegraph_sdk::error::{AUTHENTICATION, ClientError};
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::Options;
@@ -22,7 +23,6 @@ use telegraph_sdk::profile::Profile;
 use telegraph_sdk::trust::Trust;
 
 use crate::app::{App, Open};
-use crate::browsers::Browsers;
 use crate::failure::{Failure, Outcome};
 
 /// Pause before a stored password is tried again. It keeps below the managers' limit on logins.
@@ -47,12 +47,17 @@ pub(super) struct Form {
     code: Option<Secret>,
     #[serde(default)]
     new_key: bool,
+    #[serde(default)]
+    keep_key: bool,
     invitation: Option<Secret>,
     manager: Option<String>,
     fingerprint: Option<String>,
     /// Whether a remote browser has sent it, for which the local page must not open.
     #[serde(skip)]
     is_remote: bool,
+    /// Name of that browser, if it is to stay paired after a change of key.
+    #[serde(skip)]
+    browser: Option<String>,
 }
 
 /// Last group of the recovery code.
@@ -89,19 +94,28 @@ pub(super) async fn register_remotely(
     password: Secret,
     link: &ClusterLink,
 ) -> Result<(), ClientError> {
-    let form = Form {
-        way: Way::Register,
-        username,
-        password,
-        code: None,
-        new_key: false,
-        invitation: None,
-        manager: None,
-        fingerprint: None,
-        is_remote: true,
-    };
+    let form = Form { is_remote: true, ..Form::new(Way::Register, username, password) };
     app.set_invitation(Some(link.clone()));
     Box::pin(take_way(app, form, Some(link))).await
+}
+
+/// Sets a new password with a new key, and goes online with them. `browser` is the name of the
+/// remote browser that asks.
+pub(super) async fn replace_key(
+    app: &App,
+    username: String,
+    password: Secret,
+    code: Secret,
+    browser: Option<String>,
+) -> Result<(), ClientError> {
+    let form = Form {
+        code: Some(code),
+        new_key: true,
+        is_remote: browser.is_some(),
+        browser,
+        ..Form::new(Way::Recover, username, password)
+    };
+    Box::pin(take_way(app, form, None)).await
 }
 
 async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(), ClientError> {
@@ -133,15 +147,13 @@ async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(
         };
     } else if form.way == Way::Recover {
         let code = RecoveryCode::parse(form.code.as_ref().map_or("", |it| &it.0))?;
-        recovered = Some(match form.new_key {
-            true => {
-                Box::pin(client.recover_with_new_key(Some(&username), &code, &password)).await?
-            }
-            false => client.recover(Some(&username), &code, &password).await?,
-        });
-        if form.new_key {
-            app.revoke(Browsers::revoke_for_new_key).await;
-        }
+        let choice = KeyChoice::of(form.new_key, form.keep_key);
+        recovered = Some(client.recover_with(Some(&username), &code, &password, choice).await?);
+    }
+    let is_key_replaced = recovered.as_ref().is_some_and(|it| it.is_key_replaced);
+    if is_key_replaced {
+        let spared = form.browser.clone();
+        app.revoke(move |all| all.revoke_for_new_key(spared.as_deref())).await;
     }
     let login = client.login(Some(&username), &password).await;
     if login.is_err() && form.way == Way::Register {
@@ -161,7 +173,7 @@ async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(
 
     app.leave().await?;
     app.start(client, form.is_remote).await?;
-    app.notify((form.way == Way::Recover && form.new_key).then(|| phrase!("recovered-new-key")));
+    app.notify(is_key_replaced.then(|| phrase!("recovered-new-key")));
     app.notify(is_new_device.then(|| match form.way {
         Way::Recover => phrase!("recovered-empty"),
         _ => phrase!("new-device"),
@@ -275,6 +287,22 @@ pub(super) async fn confirm_code(
 }
 
 impl Form {
+    fn new(way: Way, username: String, password: Secret) -> Self {
+        Self {
+            way,
+            username,
+            password,
+            code: None,
+            new_key: false,
+            keep_key: false,
+            invitation: None,
+            manager: None,
+            fingerprint: None,
+            is_remote: false,
+            browser: None,
+        }
+    }
+
     fn complete(&self, mut options: Options) -> Result<Options, ClientError> {
         if let Some(list) = &self.manager {
             options.managers = list.split(',').map(Into::into).collect();

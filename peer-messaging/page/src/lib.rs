@@ -24,6 +24,7 @@ mod files;
 mod hosting;
 mod invitation;
 mod log_target;
+mod password;
 mod push;
 mod remote;
 mod routes;

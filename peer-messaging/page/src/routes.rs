@@ -27,7 +27,7 @@ use crate::browsers::Browsers;
 use crate::failure::{Failure, Outcome, wording};
 use crate::visitor::Visitor;
 use crate::visitor::watched::Watched;
-use crate::{bookmark, entry, files, invitation, view};
+use crate::{bookmark, entry, files, invitation, password, view};
 
 /// Minimum time between two reports of a change.
 const CHANGE_INTERVAL: Duration = Duration::from_millis(60);
@@ -54,6 +54,7 @@ pub(super) fn router(app: Arc<App>) -> Router {
         .route("/invitation", post(invitation::paste))
         .route("/decline", post(decline))
         .route("/confirm-code", post(entry::confirm_code))
+        .route("/password", post(password::change_locally))
         .route("/language", post(settings::choose_language))
         .route("/request", post(request))
         .route("/begin", post(begin))

@@ -10,9 +10,10 @@ mod messages;
 mod new_key;
 mod passwords;
 mod presence;
-mod recovery;
+pub mod recovery;
 mod registration;
 mod rest_bodies;
+mod shared_key;
 
 use std::net::SocketAddr;
 use std::path::Path;

@@ -224,7 +224,20 @@ pub const TEMPORARY: u8 = 75;
 #[doc(hidden)]
 pub const NOT_ACCEPTED: u8 = 77;
 
+/// Kind of the refusal of a new password that would leave the key on another device.
+pub(crate) const KEY_SHARED: &str = "key-shared";
+
 impl ClientError {
+    /// Returns a refusal that the client makes in the managers' place.
+    pub(crate) fn refusal(kind: &str, detail: &str) -> Self {
+        ManagerError::Refused { kind: kind.into(), detail: detail.into() }.into()
+    }
+
+    /// Returns `true` if a new password was refused because another device may have the key.
+    pub fn is_key_shared(&self) -> bool {
+        matches!(self, Self::Managers(ManagerError::Refused { kind, .. }) if kind == KEY_SHARED)
+    }
+
     /// Returns `true` if the profile's disk has no room.
     pub fn is_disk_full(&self) -> bool {
         match self {

@@ -7,6 +7,10 @@ use crate::rest::encoding::{Base64, Secret};
 /// Detail of the refusal of a new key under the old password.
 pub const SAME_PASSWORD: &str = "the old password would open the new key: choose another";
 
+/// Detail of the refusal of a new key for a name that has used up its changes.
+pub const TOO_MANY_KEYS: &str = "the account has reached the limit of 16 key changes: keep this \
+                                 key, or register a new username";
+
 /// Reply to `GET /keys?from=N`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

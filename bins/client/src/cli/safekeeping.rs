@@ -5,15 +5,16 @@ use std::path::PathBuf;
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 use telegraph_interface::commands::storage::ExportFormat;
+use telegraph_sdk::client::recovery::KeyChoice;
 use telegraph_sdk::local_file::parse_path;
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum Safekeeping {
     /// Replaces a forgotten or stolen password, with the recovery code. Prints a new code, once.
     ///
-    /// All other sessions end. Messages and contacts in the profile stay. A new profile has none,
-    /// and needs --invitation, or --manager and --ca as for `login`. If this is interrupted, repeat
-    /// it in the same profile.
+    /// All other sessions end. If another device may have your key, you get a new one. Messages and
+    /// contacts in the profile stay. A new profile has none, and needs --invitation, or --manager
+    /// and --ca as for `login`. If this is interrupted, repeat it in the same profile.
     Recover(Recovery),
     /// Writes your history to a file: encrypted, or as JSON Lines or HTML.
     ///
@@ -47,16 +48,42 @@ pub(crate) struct Recovery {
     /// Reads the recovery code from a file instead of prompting for it.
     #[arg(long, value_name = "FILE", env = "TELEGRAPH_CODE_FILE")]
     pub(crate) code_file: Option<PathBuf>,
-    /// Reads the new password from a file.
-    #[arg(long, value_name = "FILE", env = "TELEGRAPH_NEW_PASSWORD_FILE")]
-    pub(crate) new_password_file: Option<PathBuf>,
-    /// Also replaces your key, to shut out a lost device or a person who knows a password of yours.
-    /// Your name stays, and so does all that is in this profile.
-    #[arg(long)]
-    pub(crate) new_key: bool,
+    #[command(flatten)]
+    pub(crate) new: NewPassword,
     /// Finds the server by any invitation link to it, even a used one.
     #[arg(long, value_name = "LINK")]
     pub(crate) invitation: Option<String>,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct PasswordChange {
+    /// Reads the recovery code from a file, if a new key needs it.
+    // A variable that is set for `recover` must not use up the code in a script that expects none.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) code_file: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) new: NewPassword,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct NewPassword {
+    /// Reads the new password from a file.
+    #[arg(long, value_name = "FILE", env = "TELEGRAPH_NEW_PASSWORD_FILE")]
+    pub(crate) new_password_file: Option<PathBuf>,
+    /// Replaces your key even if no other device is known to have it, to shut out a thief. Your
+    /// name stays, and so does all that is in this profile.
+    #[arg(long)]
+    new_key: bool,
+    /// Keeps your key. Contacts notice nothing, and other devices that have it can still write in
+    /// your name.
+    #[arg(long, conflicts_with = "new_key")]
+    keep_key: bool,
+}
+
+impl NewPassword {
+    pub(crate) fn key_choice(&self) -> KeyChoice {
+        KeyChoice::of(self.new_key, self.keep_key)
+    }
 }
 
 #[derive(Debug, Clone, Args)]

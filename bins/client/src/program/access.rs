@@ -3,13 +3,12 @@
 use serde_json::json;
 use telegraph_interface::archive::backup;
 use telegraph_interface::commands::Response;
-use telegraph_interface::commands::account::{Enrolled, Recovered};
+use telegraph_interface::commands::account::Enrolled;
 use telegraph_interface::commands::invitation::{explain, is_link, parse};
 use telegraph_interface::opening::executor::Warnings;
-use telegraph_interface::opening::recovery::{announce_new_key, has_weak_code, recovery_command};
+use telegraph_interface::opening::recovery::{has_weak_code, recovery_command};
 use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
-use telegraph_interface::output::stdout;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::text::language::{Phrase, phrase, t};
 use telegraph_page::browsers::Browsers;
@@ -18,13 +17,12 @@ use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file::blocking;
-use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::profile::{Profile, ProfileError};
 
 use crate::cli::Global;
 use crate::cli::rest_body::RestCall;
-use crate::cli::safekeeping::{Archive, Recovery};
+use crate::cli::safekeeping::Archive;
 use crate::program::secrets;
 
 /// Creates the account, then logs in: a user who registers wants to be logged in.
@@ -103,58 +101,6 @@ pub(super) async fn login(
     Ok(0)
 }
 
-pub(super) async fn recover(
-    global: &Global,
-    options: Options,
-    arguments: Recovery,
-) -> Result<u8, CommandError> {
-    let username = arguments.username.as_deref().map(parse_name).transpose()?;
-    let is_new_device = !Profile::has_account(&options.profile);
-    if username.is_none() && is_new_device {
-        return Err(CommandError::usage(phrase!("error-missing", flag = "<USERNAME>")));
-    }
-    let link = arguments.invitation.as_deref().map(parse).transpose()?;
-    let options = locate(link.as_ref(), options).await?;
-    let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
-    let _warnings = Warnings::of(&client);
-    let code = secrets::recovery_code(arguments.code_file.as_deref())?;
-    let password = secrets::new_password(arguments.new_password_file.as_deref())?;
-    let (username, new_key) = (username.as_ref(), arguments.new_key);
-    let recovered = match new_key {
-        true => Box::pin(client.recover_with_new_key(username, &code, &password)).await,
-        false => client.recover(username, &code, &password).await,
-    };
-    if let Err(ClientError::Managers(error)) = &recovered
-        && !matches!(error, ManagerError::Refused { .. })
-    {
-        output::note(&t!("recover-again"));
-    }
-    let recovery_code = recovered?.recovery_code.to_string();
-    let recovery_command = recovery_command(&client, username).await;
-    // Unlike other output, this must not get lost in a closed pipe.
-    let shown =
-        Response::from(Recovered { recovery_code, new_key, recovery_command }).format(global.json);
-    shown.and_then(|it| stdout::write_line(&it)).map_err(|error| CommandError::output(&error))?;
-    if new_key {
-        note(Browsers::of(client.directory()).revoke_for_new_key()?);
-    }
-    let login = client.login(username, &password).await;
-    client.set_relay(global.relay);
-    if new_key
-        && login.is_ok()
-        && let Err(error) = Box::pin(announce_new_key(&client)).await
-    {
-        tracing::debug!(%error, "failed to notify contacts of the new key; the server will");
-    }
-    // Up to here, the same command with the old code finishes an interrupted one.
-    client.finish_recovery()?;
-    login.inspect_err(|_| output::note(&t!("recover-login")))?;
-    if is_new_device && !global.json {
-        output::note(&t!("recovered-empty"));
-    }
-    Ok(0)
-}
-
 pub(super) async fn restore(
     global: &Global,
     options: Options,
@@ -182,7 +128,7 @@ pub(super) async fn rest_body(
     Ok(body.to_string())
 }
 
-fn note(notice: Option<Phrase>) {
+pub(super) fn note(notice: Option<Phrase>) {
     if let Some(notice) = notice {
         output::note(&notice.to_string());
     }
@@ -203,7 +149,7 @@ pub(super) fn parse_name(text: &str) -> Result<Username, CommandError> {
 
 /// Adds advice to the error for a profile in use: `register` and `login` change the profile itself,
 /// and cannot be sent to the process that holds it.
-fn in_use_error(error: &ClientError) -> CommandError {
+pub(super) fn in_use_error(error: &ClientError) -> CommandError {
     let mut failure = CommandError::from(error);
     if matches!(error, ClientError::Profile(ProfileError::InUse(_))) {
         failure.message.push_str(" (look for a running `telegraph run`, `chat` or `web`)");

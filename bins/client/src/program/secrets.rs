@@ -6,6 +6,7 @@ use peer_messaging::RecoveryCode;
 use telegraph_interface::opening::password_file;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::text::language::{phrase, t};
+use telegraph_proto::rest::Secret;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file;
 use telegraph_sdk::password::{MIN_PASSWORD_BYTES, Password, PasswordError};
@@ -40,6 +41,11 @@ pub(super) fn passphrase(archive: &Archive) -> Result<Password, CommandError> {
 pub(super) fn new_passphrase(archive: &Archive) -> Result<Password, CommandError> {
     local_file::check_new(&archive.file)?;
     new(archive.passphrase_file.as_deref(), "--passphrase-file", &t!("new-passphrase"))
+}
+
+/// Returns a password as a request carries it.
+pub(super) fn secret(password: &Password) -> Secret {
+    Secret(password.expose().to_owned())
 }
 
 fn read(

@@ -10,6 +10,7 @@ use telegraph_interface::commands::history::{Messages, Shown};
 use telegraph_interface::socket::control::ControlServer;
 use telegraph_interface::text::time::in_utc;
 use telegraph_sdk::client::Client;
+use telegraph_sdk::password::Password;
 use telegraph_sdk::trust::Trust;
 use telegraph_service::testing::Cluster;
 

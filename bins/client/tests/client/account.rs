@@ -149,7 +149,7 @@ async fn a_new_password_replaces_the_old_one_here_and_on_other_machines() {
     second.login(Some(&name("alice")), &password(PASSWORD)).await.unwrap();
     let wrong = second.change_password(&password(OTHER), &password(OTHER)).await;
     assert!(matches!(wrong, Err(ClientError::WrongPassword)), "{wrong:?}");
-    second.change_password(&password(PASSWORD), &password(OTHER)).await.unwrap();
+    second.change_password_keeping_key(&password(PASSWORD), &password(OTHER)).await.unwrap();
     // This session stays live. The profile only opens with the new password.
     second.sessions().await.unwrap();
     drop(second);

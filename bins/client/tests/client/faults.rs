@@ -247,7 +247,7 @@ async fn killed_backups_restores_recoveries_exports_and_imports_can_be_repeated(
         })
         .0;
     }
-    let recover = "recover --new-password-file password --code-file alice.code";
+    let recover = "recover --keep-key --new-password-file password --code-file alice.code";
     let (more, shown) = kill_ever_later(&restored, recover, |output| !output.is_empty());
     let shown: Value = serde_json::from_slice(&shown).unwrap();
     site.file("alice.code", shown["recovery_code"].as_str().unwrap().as_bytes());

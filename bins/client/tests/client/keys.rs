@@ -3,6 +3,7 @@
 mod contacts;
 mod lost;
 mod owner;
+mod passwords;
 mod restores;
 
 use peer_messaging::conversation::Conversation;

@@ -75,7 +75,8 @@ async fn a_deletion_is_undone_by_the_code_unless_that_was_given() {
     alice.ok("send alice note");
     alice.says_once("status", "a single server could forge a first contact");
     alice.says_once("delete-account --yes", "For 30 days");
-    let recover = |file| format!("recover alice --new-password-file password --code-file {file}");
+    let recover =
+        |file| format!("recover alice --keep-key --new-password-file password --code-file {file}");
     let second = alice.ok(&recover("first"))["recovery_code"].take();
     let second = format!("\u{feff}{}\r\n", second.as_str().unwrap());
     site.file("second", second.as_bytes());

@@ -9,7 +9,7 @@ use telegraph_proto::handover::{Handover, MAX_HANDOVERS};
 use telegraph_proto::identity::{
     ChangeKey, Recover, Register, ResetPassword, SealedKeys, SignedStatement,
 };
-use telegraph_proto::rest::{SAME_PASSWORD, Secret};
+use telegraph_proto::rest::{SAME_PASSWORD, Secret, TOO_MANY_KEYS};
 use telegraph_proto::verifier::has_verifier;
 
 use crate::api::Api;
@@ -104,8 +104,7 @@ impl Api {
         } else if new.username != old.username {
             bad("the key change (handover) must keep the account's username")
         } else if self.reader.handovers(&old.account_id)?.statements.len() >= MAX_HANDOVERS {
-            bad("the account has reached the limit of 16 key changes: keep this key, or \
-                 register a new username")
+            bad(TOO_MANY_KEYS)
         } else if !has_verifier(&new.sealed_keys.by_recovery_code) {
             bad("the new recovery code must come with a verifier")
         } else if self.reader.account(&id)?.is_some() || self.reader.is_deleted(&id)? {

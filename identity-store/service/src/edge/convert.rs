@@ -175,6 +175,7 @@ pub(super) fn own_account(account: &Account, reader: &IdentityReader) -> rest::O
     });
     rest::OwnAccount {
         devices: devices.collect(),
+        sole_device_id: account.sole_device().map(|it| it.to_string()),
         public: with_address(account, reader),
         sealed_by_password: Base64(account.sealed_keys.by_password.clone()),
         sealed_by_recovery_code: Base64(account.sealed_keys.by_recovery_code.clone()),

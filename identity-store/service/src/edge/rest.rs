@@ -261,6 +261,7 @@ pub(super) async fn recovery_key(
     let username = parse("username", &request.username)?;
     let account = edge.api.account_to_recover(&username, &request.proof, from.ip()).await?;
     success(rest::RecoveryKey {
+        sole_device_id: account.sole_device().map(|it| it.to_string()),
         sealed_by_recovery_code: rest::Base64(account.sealed_keys.by_recovery_code),
         sequence: account.sequence,
         credential_version: account.credential_version,

@@ -138,7 +138,9 @@ impl ValueFormat {
             "username" | "next" => Self::Name,
             "watch" => Self::Names,
             "account_id" => Self::AccountId,
-            "device_id" | "session_id" | "cluster_id" | "instance_id" => Self::Id,
+            "device_id" | "sole_device_id" | "session_id" | "cluster_id" | "instance_id" => {
+                Self::Id
+            }
             "device_name" => Self::DeviceName,
             "password" | "old_password" | "new_password" | "proof" => Self::Password,
             "public_key" => Self::Key,

@@ -106,13 +106,21 @@ entries!(
         client.logout().await.map(|()| phrase!("logged-out").into())
     }
 
-    /// Changes the password.
+    /// Changes the password. Fails with `error-key-shared` if another device may have the key.
     async fn Passwd(
         client: &Client,
         #[schemars(with = "String")] old: Secret,
         #[schemars(with = "String")] new: Secret,
+        /// Whether to change the password even then, and leave the key on that device.
+        #[serde(default)]
+        keep_key: bool,
     ) -> OneOf<Phrase> {
-        client.change_password(&Password::new(&old.0)?, &Password::new(&new.0)?).await?;
+        let old = Password::new(&old.0)?;
+        let new = Password::new(&new.0)?;
+        match keep_key {
+            true => client.change_password_keeping_key(&old, &new).await?,
+            false => client.change_password(&old, &new).await?,
+        }
         Ok(phrase!("password-changed").into())
     }
 

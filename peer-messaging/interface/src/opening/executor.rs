@@ -125,6 +125,11 @@ impl Executor {
         Ok(Self { options, password_file, uses_relay, client, warnings })
     }
 
+    /// Returns the client, unless another process holds the profile.
+    pub fn client(&self) -> Option<&Client> {
+        self.client.as_ref()
+    }
+
     /// Unlocks what `request` needs, and goes online if it sends a message.
     pub async fn prepare(&self, request: &Request) -> Result<(), CommandError> {
         let Some(client) = &self.client else { return self.check_privacy(request).await };

@@ -18,14 +18,15 @@ const ACCOUNT_FILE: &str = "account";
 
 impl Browsers {
     /// Revokes every browser and link, because the key has just been changed. Returns a notice for
-    /// the user if there were any. Fails if a file cannot be removed.
+    /// the user if there were any. `spared` names the browser that has changed the key. Fails if a
+    /// file cannot be removed.
     #[doc(hidden)]
-    pub fn revoke_for_new_key(&self) -> Result<Option<Phrase>> {
+    pub fn revoke_for_new_key(&self, spared: Option<&str>) -> Result<Option<Phrase>> {
         if !self.folder.exists() {
             return Ok(None);
         }
         let _lock = self.lock()?;
-        let notice = self.revoke_others(None)?;
+        let notice = self.revoke_others(spared)?;
         // Links that are made from now on belong to the new key.
         self.save_account("").map(|()| notice)
     }

@@ -12,11 +12,11 @@ use telegraph_interface::text::time::parse_duration;
 use telegraph_interface::view::online::Online;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::password::Password;
 
 use crate::app::{App, Open};
 use crate::failure::{Failure, Outcome};
+use crate::password::{self, NewPassword};
 use crate::remote::attempt;
 use crate::routes::{self, Revocation};
 use crate::view;
@@ -27,13 +27,6 @@ use crate::visitor::Visitor;
 pub(super) struct NewBrowser {
     browser: String,
     password: Secret,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct NewPassword {
-    old: Secret,
-    new: Secret,
 }
 
 #[derive(Deserialize)]
@@ -73,11 +66,12 @@ pub(super) async fn change_password(
         confirm(&app, &visitor, online, &new).await?;
     } else {
         confirm(&app, &visitor, online.clone(), &old).await?;
-        Box::pin(online.client.change_password(&old, &new)).await.map_err(|error| match error {
-            ClientError::Managers(ManagerError::Unavailable(_) | ManagerError::OutcomeUnknown) => {
-                Failure::of(phrase!("error-password-unsure"))
-            }
-            other => other.into(),
+        let browser = Some(visitor.browser.name.clone());
+        let changed = Box::pin(password::change(app.clone(), &online.client, form, browser)).await;
+        changed.map_err(|failure| {
+            let is_unsure =
+                matches!(failure.0.code(), "error-unavailable" | "error-outcome-unknown");
+            if is_unsure { Failure::of(phrase!("error-password-unsure")) } else { failure }
         })?;
     }
 

@@ -122,8 +122,7 @@ async fn connection(online: &Online) -> Markup {
 
 pub(super) async fn account(app: &App, online: &Online) -> Outcome<Markup> {
     let who = online.client.link().await?.username;
-    let [logout, passwd, delete] =
-        ["logout", "passwd", "delete-account"].map(|it| json!({ "command": it }));
+    let [logout, delete] = ["logout", "delete-account"].map(|it| json!({ "command": it }));
     Ok(dialog(
         &t!("ui-account"),
         html! {
@@ -137,15 +136,7 @@ pub(super) async fn account(app: &App, online: &Online) -> Outcome<Markup> {
                     @if app.is_hosted { (t!("ui-detach")) } @else { (t!("ui-quit-page")) }
                 }
             }
-            details #passwd name="account" {
-                summary { (t!("ui-passwd")) }
-                form .stack data-post="request" data-body=(passwd) {
-                    (field(&t!("password"), "old", "current-password"))
-                    (new_secret(&t!("new-password"), "new"))
-                    small { (t!("ui-passwd-note")) }
-                    (submit(&t!("ui-save")))
-                }
-            }
+            (password_form(None))
             details #export name="account" {
                 summary { (t!("ui-export")) }
                 form .stack data-do="export" {
@@ -180,6 +171,27 @@ pub(super) async fn account(app: &App, online: &Online) -> Outcome<Markup> {
             }
         },
     ))
+}
+
+/// Returns the form for a new password. The script shows its hidden part when the key is shared.
+pub(super) fn password_form(note: Option<String>) -> Markup {
+    html! { details #passwd name="account" {
+        summary { (t!("ui-passwd")) }
+        form .stack data-do="changePassword" data-unsure=(t!("error-password-unsure")) {
+            (field(&t!("password"), "old", "current-password"))
+            (new_secret(&t!("new-password"), "new"))
+            div #key-shared .panel.stack hidden {
+                p { (t!("new-key-effects")) }
+                label {
+                    (t!("recovery-code"))
+                    input name="code" autocomplete="off" autocapitalize="none" spellcheck="false";
+                }
+                (switch(&t!("ui-keep-key"), "keep_key", false))
+            }
+            @if let Some(note) = note { small { (note) } }
+            (submit(&t!("ui-save")))
+        }
+    } }
 }
 
 /// Returns the question before quitting, or nothing if no message or file would be held up.

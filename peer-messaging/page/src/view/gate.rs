@@ -106,7 +106,8 @@ fn theft() -> Markup {
     html! { div .panel.stack role="group" aria-labelledby="theft" {
         b #theft { (t!("ui-theft")) }
         (switch(&t!("ui-theft-yes"), "new_key", false))
-        small { (t!("ui-theft-note")) }
+        small { (t!("ui-theft-note")) " " (t!("new-key-effects")) }
+        (switch(&t!("ui-keep-key"), "keep_key", false))
     } }
 }
 

@@ -9,7 +9,7 @@ use telegraph_interface::view::online::Online;
 use crate::app::{App, Stage};
 use crate::browsers::{Browser, Browsers};
 use crate::failure::{Failure, Outcome};
-use crate::view::account::{lock_time, preferences};
+use crate::view::account::{lock_time, password_form, preferences};
 use crate::view::widgets::{dialog, field, new_secret, outcome, qr_code, submit, switch, time};
 use crate::visitor::Visitor;
 
@@ -196,15 +196,7 @@ fn account_forms() -> Markup {
                 (submit(&t!("ui-invite-make")))
             }
         }
-        details #passwd name="account" {
-            summary { (t!("ui-passwd")) }
-            form .stack data-do="changePassword" data-unsure=(t!("error-password-unsure")) {
-                (field(&t!("password"), "old", "current-password"))
-                (new_secret(&t!("new-password"), "new"))
-                small { (t!("ui-remote-passwd-note")) }
-                (submit(&t!("ui-save")))
-            }
-        }
+        (password_form(Some(t!("ui-remote-passwd-note"))))
     }
 }
 

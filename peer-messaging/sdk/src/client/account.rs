@@ -39,7 +39,7 @@ impl Client {
     }
 
     /// Deletes the account, with all its data in this profile. The name stays taken. With a
-    /// [key log](Client::has_key_log), [`Client::recover`] brings name and key back for 30 days.
+    /// [key log](Client::has_key_log), [`Client::recover`] brings the account back for 30 days.
     /// Fails with [`ClientError::WrongPassword`] without any change.
     pub async fn delete_account(&self, password: &Password) -> Result<(), ClientError> {
         self.delete(password, None).await

@@ -33,6 +33,8 @@ const MAX_DEVICE_NAME: usize = 64;
 pub struct Enrolled {
     /// Code that opens the account's key if the password is forgotten. The managers do not have it.
     pub recovery_code: Zeroizing<String>,
+    /// Whether a recovery has replaced the account's key.
+    pub is_key_replaced: bool,
 }
 
 impl Client {
@@ -74,7 +76,10 @@ impl Client {
             let derived = keys_for_vault(unconfirmed_vault.as_ref(), password, username).await?;
             let (account, code) = match unconfirmed_vault {
                 Some(vault) => self.resume(&state, cluster_id, username, &derived, vault)?,
-                None => self.prepare(&state, cluster_id, username, &derived)?,
+                None => {
+                    let key = self.generate_key(&self.managers().cluster().await?)?;
+                    self.prepare(&state, cluster_id, username, &derived, key)?
+                }
             };
             // Everything is on disk before the first byte is sent, so that a lost reply does not
             // lose a key.
@@ -95,7 +100,7 @@ impl Client {
                 Err(error) => return Err(error.into()),
             }
             self.profile().record_agreement(&self.managers().cluster().await?);
-            let enrolled = Enrolled { recovery_code: code };
+            let enrolled = Enrolled { recovery_code: code, is_key_replaced: false };
             if state.keeps_code {
                 self.seal_code(&account.key, &enrolled)?;
             }
@@ -238,15 +243,15 @@ impl Client {
         }
     }
 
-    /// Creates a new key, sealed under the password and under a recovery code.
+    /// Seals a new key under the password and under a recovery code.
     fn prepare(
         &self,
         state: &State,
         cluster_id: [u8; 16],
         username: &Username,
         derived: &Derived,
+        key: AccountKey,
     ) -> Result<(Account, Zeroizing<String>), ClientError> {
-        let key = AccountKey::generate()?;
         let code = RecoveryCode::generate()?;
         let by_password = Base64(key.seal_by_password(&derived.seal_key)?);
         let by_code = Base64(key.seal_by_recovery_code(&code)?);

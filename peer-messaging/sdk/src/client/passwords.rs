@@ -12,7 +12,7 @@ use crate::account::{Account, unix_ms};
 use crate::client::derived_keys::{derive_keys, keys_for_vault};
 use crate::client::{Client, LOOKUP_TIMEOUT};
 use crate::directory::managers::error::ManagerError;
-use crate::error::ClientError;
+use crate::error::{ClientError, KEY_SHARED};
 use crate::profile::vault::Vault;
 
 impl Client {
@@ -62,10 +62,33 @@ impl Client {
     /// Changes the password, and seals the account's key again under the new one. All other
     /// sessions end. The recovery code stays valid.
     ///
+    /// If another device may have the key, this changes nothing, and fails with an error for which
+    /// [`ClientError::is_key_shared`] holds. [`Client::recover`] then sets the password with a new
+    /// key. Otherwise this works like [`Client::change_password_keeping_key`].
+    pub async fn change_password(&self, old: &Password, new: &Password) -> Result<(), ClientError> {
+        new.check_new()?;
+        // A login of another device after this check ends our session, and so fails the change.
+        if Box::pin(self.needs_new_key()).await? {
+            self.check_password(old).await?;
+            return Err(ClientError::refusal(
+                KEY_SHARED,
+                "another device may have your key: replace the key with the recovery code, or \
+                 keep it with `telegraph passwd --keep-key`",
+            ));
+        }
+        Box::pin(self.change_password_keeping_key(old, new)).await
+    }
+
+    /// Changes only the password. A device that has the key can still write as our user.
+    ///
     /// Fails with [`ClientError::WrongPassword`] if `old` is not the password. If the call is
     /// interrupted, the managers may have the new password. The profile then follows them at the
     /// next heartbeat or [`Client::unlock`] that reaches them.
-    pub async fn change_password(&self, old: &Password, new: &Password) -> Result<(), ClientError> {
+    pub async fn change_password_keeping_key(
+        &self,
+        old: &Password,
+        new: &Password,
+    ) -> Result<(), ClientError> {
         new.check_new()?;
         // The state is not locked meanwhile: unreachable managers must not delay anything else.
         let account = self.state().await.account()?.clone();

@@ -1,7 +1,8 @@
 //! Recovery of an account whose password is forgotten.
 
+use futures_util::future::BoxFuture;
 use peer_messaging::{AccountKey, KeyError, RecoveryCode};
-use telegraph_proto::account::Username;
+use telegraph_proto::account::{DeviceId, Username};
 use telegraph_proto::identity::{PasswordBody, SealedKeys, StatementKind};
 use telegraph_proto::rest::{Base64, RecoveryKey, RecoveryKeyRequest, RecoveryRequest, Secret};
 use telegraph_proto::statement::sealed_keys_hash;
@@ -9,9 +10,9 @@ use zeroize::Zeroizing;
 
 use crate::account::password::Password;
 use crate::account::unix_ms;
-use crate::client::Client;
 use crate::client::derived_keys::derive_keys;
 use crate::client::enrol::{Enrolled, profile_username};
+use crate::client::{Client, State};
 use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
 use crate::log_target::LOG;
@@ -26,10 +27,51 @@ pub(super) const RETIRING: &str = "recovery-retiring";
 /// Purpose for which an unconfirmed code is sealed.
 const RECOVERY_CODE: &str = "recovery-code";
 
+/// What a recovery does with the account's key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyChoice {
+    /// Replaces the key if another device may have it.
+    ReplaceIfShared,
+    /// Replaces the key. This also shuts out a copy of this profile, which passes for this device.
+    Replace,
+    /// Keeps the key. Contacts notice nothing, and a device that has it can write as our user.
+    Keep,
+}
+
+impl KeyChoice {
+    /// Returns the choice for the switches of a user interface.
+    #[doc(hidden)]
+    pub fn of(new_key: bool, keep_key: bool) -> Self {
+        match (new_key, keep_key) {
+            (true, _) => Self::Replace,
+            (false, true) => Self::Keep,
+            (false, false) => Self::ReplaceIfShared,
+        }
+    }
+}
+
+/// Account that a recovery code has opened.
+pub(super) struct Recovery {
+    pub(super) username: Username,
+    pub(super) cluster_id: [u8; 16],
+    pub(super) device_id: DeviceId,
+    pub(super) key: AccountKey,
+    /// Proof of the code that is valid now.
+    pub(super) proof: Secret,
+    /// Code that is valid after the recovery.
+    pub(super) next: RecoveryCode,
+    account: RecoveryKey,
+    /// Whether an interrupted call has replaced the key, perhaps under another password.
+    is_key_replaced: bool,
+}
+
 impl Client {
     /// Sets a new password by the recovery code, ends all sessions, and returns the code that
-    /// replaces it. The key stays, so contacts notice nothing, and [`Client::login`] opens the
-    /// messages of every old profile. This also revives an account for 30 days after its deletion.
+    /// replaces it. This also revives an account for 30 days after its deletion. Call
+    /// [`Client::login`] next, which opens the messages of any old profile or backup.
+    ///
+    /// If another device may have the key, this replaces it like [`Client::recover_with_new_key`],
+    /// and can fail like that. Otherwise the key stays, and contacts notice nothing.
     ///
     /// Until [`Client::finish_recovery`], repeating the call in this profile returns the same code,
     /// regardless of where it was interrupted. Fails with [`ClientError::WrongRecoveryCode`], and
@@ -40,20 +82,130 @@ impl Client {
         code: &RecoveryCode,
         password: &Password,
     ) -> Result<Enrolled, ClientError> {
-        password.check_new()?;
+        self.recover_with(username, code, password, KeyChoice::ReplaceIfShared).await
+    }
+
+    /// Works like [`Client::recover`], and always replaces the account's key, which every former
+    /// password has opened. Contacts follow, and refuse the old key.
+    ///
+    /// Also fails with [`ManagerError::Refused`]: of the kind `same-password` for the old password,
+    /// `no-key-log` before the managers' upgrade is finished, `too-many-keys` after 16 changes, and
+    /// `other-password` if restored managers have lost a change and `password` is not that of this
+    /// profile.
+    pub async fn recover_with_new_key(
+        &self,
+        username: Option<&Username>,
+        code: &RecoveryCode,
+        password: &Password,
+    ) -> Result<Enrolled, ClientError> {
+        self.recover_with(username, code, password, KeyChoice::Replace).await
+    }
+
+    /// Works like [`Client::recover`], with the caller's choice for the key.
+    pub async fn recover_with(
+        &self,
+        username: Option<&Username>,
+        code: &RecoveryCode,
+        password: &Password,
+        choice: KeyChoice,
+    ) -> Result<Enrolled, ClientError> {
+        self.recover_boxed(username, code, password, choice).await
+    }
+
+    fn recover_boxed<'a>(
+        &'a self,
+        username: Option<&'a Username>,
+        code: &'a RecoveryCode,
+        password: &'a Password,
+        choice: KeyChoice,
+    ) -> BoxFuture<'a, Result<Enrolled, ClientError>> {
+        Box::pin(async move {
+            password.check_new()?;
+            let mut state = self.state().await;
+            let recovery = Box::pin(self.open_recovery(&mut state, username, code)).await?;
+            let recovered = match self.replaces_key(&recovery, choice).await? {
+                true => Box::pin(self.replace_key(&recovery, password)).await?,
+                false => Box::pin(self.reset_password(&recovery, password)).await?,
+            };
+            if let Some(cluster) = self.restored_cluster().await {
+                self.profile().record_agreement(&cluster);
+            }
+            Ok(recovered)
+        })
+    }
+
+    /// Returns `true` if [`Client::recover`] would replace the key now, so that the user can be
+    /// told beforehand. Fails like that call if the code is wrong.
+    pub async fn recovery_replaces_key(
+        &self,
+        username: Option<&Username>,
+        code: &RecoveryCode,
+    ) -> Result<bool, ClientError> {
         let mut state = self.state().await;
-        let (username, cluster_id) =
-            (profile_username(&state, username)?, self.cluster_id(&mut state).await?);
-        let new = code.successor(&self.recovery_salt()?);
-        let (valid, key, account) = self.open_by_either(&username, code, &new).await?;
-        if std::ptr::eq(valid, code) {
+        let recovery = Box::pin(self.open_recovery(&mut state, username, code)).await?;
+        self.replaces_key(&recovery, KeyChoice::ReplaceIfShared).await
+    }
+
+    /// Opens the key by the user's code, or by its successor after an interruption.
+    async fn open_recovery(
+        &self,
+        state: &mut State,
+        username: Option<&Username>,
+        code: &RecoveryCode,
+    ) -> Result<Recovery, ClientError> {
+        let username = profile_username(state, username)?;
+        let cluster_id = self.cluster_id(state).await?;
+        let device_id = state.settings.device_id;
+        let next = code.successor(&self.recovery_salt()?);
+        let (is_repeated, (key, account)) = match self.open_by_code(&username, code).await {
+            Err(ClientError::WrongRecoveryCode) => {
+                match self.open_by_code(&username, &next).await {
+                    Ok(opened) => (true, opened),
+                    Err(error) => return Err(self.explain_refusal(error, false).await),
+                }
+            }
+            opened => (false, opened?),
+        };
+        let valid = if is_repeated { &next } else { code };
+        let proof = Secret(valid.proof().to_string());
+
+        let retiring = self.profile().read(RETIRING)?;
+        let is_retired = retiring.is_some_and(|it| it != key.account_id().as_bytes());
+        let is_key_replaced = is_retired && is_repeated;
+        Ok(Recovery { username, cluster_id, device_id, key, proof, next, account, is_key_replaced })
+    }
+
+    async fn replaces_key(
+        &self,
+        recovery: &Recovery,
+        choice: KeyChoice,
+    ) -> Result<bool, ClientError> {
+        let Recovery { key, device_id, account, .. } = recovery;
+        match choice {
+            _ if recovery.is_key_replaced => Ok(false),
+            KeyChoice::ReplaceIfShared => {
+                self.is_shared(key, *device_id, account.sole_device_id.as_deref()).await
+            }
+            KeyChoice::Replace => Ok(true),
+            KeyChoice::Keep => Ok(false),
+        }
+    }
+
+    /// Seals the present key under a new password and the next code.
+    async fn reset_password(
+        &self,
+        recovery: &Recovery,
+        password: &Password,
+    ) -> Result<Enrolled, ClientError> {
+        let Recovery { key, next, account, .. } = recovery;
+        if !recovery.is_key_replaced {
             // An earlier change of key must not let this recovery pass for one.
             self.profile().remove(RETIRING)?;
         }
-        let derived = derive_keys(password, &username).await?;
+        let derived = derive_keys(password, &recovery.username).await?;
         let keys = SealedKeys {
             by_password: key.seal_by_password(&derived.seal_key)?,
-            by_recovery_code: key.seal_by_recovery_code(&new)?,
+            by_recovery_code: key.seal_by_recovery_code(next)?,
         };
         let body = PasswordBody {
             credential_version: account.credential_version,
@@ -61,24 +213,24 @@ impl Client {
             issued_unix_ms: unix_ms(),
         };
         let statement = key.sign(
-            cluster_id,
+            recovery.cluster_id,
             StatementKind::Password,
             account.sequence.saturating_add(1),
             &body,
         );
         let request = RecoveryRequest {
-            proof: Secret(valid.proof().to_string()),
+            proof: recovery.proof.clone(),
             new_password: Secret(derived.auth.to_string()),
             sealed_by_password: Base64(keys.by_password),
             sealed_by_recovery_code: Base64(keys.by_recovery_code),
             statement: Base64::statement(&statement),
         };
         self.managers().recover(&request).await?;
-        Ok(self.recovered(&key, &new).await)
-    }
 
-    pub(super) async fn recovered(&self, key: &AccountKey, new: &RecoveryCode) -> Enrolled {
-        let recovered = Enrolled { recovery_code: new.to_string().into() };
+        let recovered = Enrolled {
+            recovery_code: next.to_string().into(),
+            is_key_replaced: recovery.is_key_replaced,
+        };
         if let Err(error) = self.seal_code(key, &recovered) {
             tracing::debug!(
                 target: LOG,
@@ -87,10 +239,7 @@ impl Client {
                  shown"
             );
         }
-        if let Some(cluster) = self.restored_cluster().await {
-            self.profile().record_agreement(&cluster);
-        }
-        recovered
+        Ok(recovered)
     }
 
     /// Records that the user has the new code. The old one then leads nowhere.
@@ -129,23 +278,6 @@ impl Client {
         Ok(code.filter(|it| RecoveryCode::parse(it).is_ok_and(opens)))
     }
 
-    /// Opens the key by the user's code, or by its successor after an interruption.
-    pub(super) async fn open_by_either<'a>(
-        &self,
-        username: &Username,
-        code: &'a RecoveryCode,
-        next: &'a RecoveryCode,
-    ) -> Result<(&'a RecoveryCode, AccountKey, RecoveryKey), ClientError> {
-        let (valid, (key, account)) = match self.open_by_code(username, code).await {
-            Err(ClientError::WrongRecoveryCode) => match self.open_by_code(username, next).await {
-                Ok(opened) => (next, opened),
-                Err(error) => return Err(self.explain_refusal(error, false).await),
-            },
-            opened => (code, opened?),
-        };
-        Ok((valid, key, account))
-    }
-
     pub(super) async fn open_by_code(
         &self,
         username: &Username,
@@ -163,7 +295,7 @@ impl Client {
         Ok((key.map_err(|_| ClientError::WrongRecoveryCode)?, reply))
     }
 
-    pub(super) fn recovery_salt(&self) -> Result<[u8; 32], ClientError> {
+    fn recovery_salt(&self) -> Result<[u8; 32], ClientError> {
         if let Some(Ok(salt)) = self.profile().read(SALT)?.map(TryInto::try_into) {
             return Ok(salt);
         }

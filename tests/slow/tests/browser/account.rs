@@ -58,7 +58,8 @@ fn a_fresh_profile_registers_writes_restarts_and_recovers() {
         .press("Reset a forgotten")
         .see("#recover", "")
         .fill(&[&code, new, new]);
-    assert_ne!(confirm_code(&page), code);
+    let next_code = confirm_code(&page);
+    assert_ne!(next_code, code);
     page.see(".message", "Hello Bob")
         .dialog("account")
         .click("summary", "Export")
@@ -80,7 +81,7 @@ fn a_fresh_profile_registers_writes_restarts_and_recovers() {
     page.see("main", "Your session has ended")
         .see("#ending", "newer login on another device")
         .see("#unlock", "logs your other device out");
-    change_and_delete(&other, new, old);
+    change_and_delete(&other, new, old, &next_code);
 }
 
 #[test]
@@ -113,12 +114,22 @@ fn a_stolen_password_gets_a_new_key_and_the_open_conversation_follows() {
     site.chat("alice", &[]).see("bob has a new key since").see("else's");
 }
 
-fn change_and_delete(page: &Browser, old: &str, new: &str) {
+fn change_and_delete(page: &Browser, old: &str, new: &str, code: &str) {
     page.press("End all other").see("#toast", "have ended").see("#list", "Hello Bob");
     page.dialog("account")
         .click("summary", "Change the")
         .keys("<tab>")
         .fill(&[old, new, new])
+        .see("#key-shared", "Your contacts will see")
+        .check("shared-key");
+    confirm_code(page.click("#key-shared [name=code]", "").fill(&[code]));
+    page.see("#warnings", "You have a new key");
+
+    // Only this device has had the new key.
+    page.dialog("account")
+        .click("summary", "Change the")
+        .keys("<tab>")
+        .fill(&[new, new, new])
         .see("#toast", "password changed");
     page.dialog("account")
         .press("Sessions and")

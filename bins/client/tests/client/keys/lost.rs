@@ -95,7 +95,8 @@ async fn the_printed_command_or_any_link_leads_an_empty_profile_to_the_account()
     let link = new.ok("invite")["link"].take();
     site.file("code", kept["recovery_code"].as_str().unwrap().as_bytes());
     let command = format!("recover alice --invitation {}", link.as_str().unwrap());
-    recover(&person(&site, "third"), &command);
+    site.file("second", b"a password for the next key");
+    assert_eq!(recover(&person(&site, "third"), &command)["new_key"], true);
 }
 
 #[tokio::test(flavor = "multi_thread")]

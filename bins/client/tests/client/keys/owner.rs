@@ -6,6 +6,7 @@ use peer_messaging::RecoveryCode;
 use serde_json::Value;
 use telegraph_circuit::{Pass, RelayKey};
 use telegraph_proto::rest;
+use telegraph_sdk::client::recovery::KeyChoice;
 use telegraph_sdk::{Client, ClientError};
 use telegraph_service::relays::Relays;
 use telegraph_service::testing::reserve;
@@ -144,7 +145,8 @@ async fn the_code_undoes_a_deletion_by_password_and_makes_one_final() {
 }
 
 async fn recover(alice: &Client, code: &RecoveryCode) -> Result<RecoveryCode, ClientError> {
-    let new = Box::pin(alice.recover(Some(&name("alice")), code, &password(SECOND))).await?;
+    let who = name("alice");
+    let new = alice.recover_with(Some(&who), code, &password(SECOND), KeyChoice::Keep).await?;
     alice.finish_recovery()?;
     Ok(new.recovery_code.parse()?)
 }

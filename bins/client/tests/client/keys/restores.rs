@@ -86,13 +86,35 @@ async fn a_lost_login_comes_back_by_itself_and_a_lost_password_is_named_and_set_
     let mut events = bob.events();
     bob.go_online(anywhere(), None).await.unwrap();
     told(&mut events, ClientEvent::SecretsRestored).await;
-    let refused = bob.change_password(&password(SECOND), &password(THIRD)).await.unwrap_err();
-    assert_eq!(refused.to_string(), LOST_BY_RESTORE);
+    let refused = bob.change_password_keeping_key(&password(SECOND), &password(THIRD)).await;
+    assert_eq!(refused.unwrap_err().to_string(), LOST_BY_RESTORE);
     assert_eq!(refusal(&bob, SECOND).await, LOST_BY_RESTORE);
     assert_ne!(refusal(&bob, "a typing error").await, LOST_BY_RESTORE);
     enter(&bob, "bob", PASSWORD).await;
-    bob.change_password(&password(PASSWORD), &password(SECOND)).await.unwrap();
+    bob.change_password_keeping_key(&password(PASSWORD), &password(SECOND)).await.unwrap();
     enter(&bob, "bob", SECOND).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_that_is_older_than_a_restore_counts_as_shared_and_a_younger_one_does_not() {
+    let (site, manager) = Site::running().await;
+    let alice = site.client("alice");
+    let code = enrol(&alice, "alice").await;
+    alice.go_offline().await.unwrap();
+    back_up(&site, &manager).await;
+    site.client("laptop").login(Some(&name("alice")), &password(PASSWORD)).await.unwrap();
+    let _manager = restored(&site, manager, 0).await;
+
+    enter(&alice, "alice", PASSWORD).await;
+    assert_eq!(alice.managers().account().await.unwrap().devices.len(), 1);
+    let refused = alice.change_password(&password(PASSWORD), &password(SECOND)).await;
+    assert!(refused.unwrap_err().is_key_shared());
+    assert!(alice.recovery_replaces_key(None, &code).await.unwrap());
+
+    change(&alice, &code, SECOND).await;
+    alice.change_password(&password(SECOND), &password(THIRD)).await.unwrap();
+    let newcomer = site.person("bob").await;
+    newcomer.change_password(&password(PASSWORD), &password(SECOND)).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -129,7 +151,7 @@ async fn a_lost_account_is_registered_again_under_the_rules_for_any_other() {
     assert_eq!(texts(&alice, "carol").await, ["before", "after"]);
     assert_eq!(carol.history().len(), 2);
     site.file("code", enrolled["recovery_code"].as_str().unwrap().as_bytes());
-    carol.ok("recover --code-file code --new-password-file password");
+    carol.ok("recover --keep-key --code-file code --new-password-file password");
 
     assert_eq!(dave.error("register dave"), "error-account-disabled");
     let other = person(&site, "other");

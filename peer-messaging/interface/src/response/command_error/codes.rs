@@ -135,6 +135,8 @@ fn refusal(kind: &str, detail: &str) -> Phrase {
         "registration-closed" => phrase!("error-registration-closed"),
         "same-password" => phrase!("error-same-password"),
         "other-password" => phrase!("error-other-password"),
+        "key-shared" => phrase!("error-key-shared"),
+        "too-many-keys" => phrase!("error-too-many-keys"),
         "no-key-log" => phrase!("error-no-key-log"),
         "roster-withheld" => phrase!("error-roster-withheld"),
         _ => phrase!("error-refused", detail),

@@ -104,7 +104,7 @@ pub const LOST_BY_RESTORE: &str = "the server was restored from a backup, and no
     this profile's account, password or key. Your messages and contacts are safe. In this profile, \
     repeat what you did after the backup. A registration: `telegraph register NAME`. A new \
     password: `telegraph login` with the former one, then `telegraph passwd`. A recovery or a new \
-    key: `telegraph recover` or `telegraph recover --new-key`, with the former recovery code and \
+    key: `telegraph recover` with `--keep-key` or `--new-key`, the former recovery code and \
     this profile's password. If you have set a password on another device, log in with that one";
 
 /// Returns the reason in the body of a refusal.

@@ -75,6 +75,24 @@ fn a_release_accepts_the_new_key_of_a_contact() {
     });
 }
 
+#[test]
+#[ignore = "needs a release: mixed.sh"]
+fn a_new_password_shuts_out_a_device_that_a_release_has_recorded() {
+    with_contacts(Old, [Old, New], |site| {
+        site.save_code("carol register carol");
+        site.play("carol/laptop login carol \n carol login \n dave register dave");
+        site.clients.extend([("carol", New), ("dave", New)]);
+        fs::write(site.root.join("secret"), "another long secret 5c1e\n").unwrap();
+        site.play(
+            "dave passwd --new-password-file ~/secret
+            ! carol passwd --new-password-file ~/secret",
+        );
+        let changed =
+            site.ask("carol passwd --new-password-file ~/secret --code-file ~/carol.code");
+        assert_eq!(changed["new_key"], true);
+    });
+}
+
 /// Restarts a manager with other programs, and lets it lead.
 fn replace(site: &mut Site, number: usize, with: Programs) {
     assert!(site.system.managers[number - 1].terminate().success());

@@ -48,6 +48,14 @@ fn keys_are_restored_from_a_backup() {
     with_each_site(restore_managers, |_| {});
 }
 
+/// Up to 0.1.4, a recovery kept the key without being told to.
+fn keeping_key(question: &str) -> String {
+    match question.contains(" recover ") && !question.contains("--keep-key") {
+        true => format!("{question} --keep-key"),
+        false => question.to_owned(),
+    }
+}
+
 fn with_each_site(before: fn(&Site), after: fn(&mut Site)) {
     for_each_release_with("keys", |records| {
         let root = records.unpack("keys");
@@ -61,7 +69,7 @@ fn with_each_site(before: fn(&Site), after: fn(&mut Site)) {
         fs::write(files.key, issued.key_pem).unwrap();
         before(&site);
         site.start(&[]);
-        records.compare("keys", |question| answer(&site, question));
+        records.compare("keys", |question| answer(&site, &keeping_key(question)));
         after(&mut site);
     });
 }

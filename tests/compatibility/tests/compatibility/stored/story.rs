@@ -168,7 +168,8 @@ pub(super) const KEY_QUESTIONS: &str = "
     ! erased%/new recover erased% --code-file ~/erased%.code --new-password-file ~/secret
     ! erased%/other register erased%
     ! regretful%/other login regretful%
-    regretful%/new recover regretful% --code-file ~/regretful%.code --new-password-file ~/secret";
+    regretful%/new recover regretful% --keep-key --code-file ~/regretful%.code \
+        --new-password-file ~/secret";
 
 /// A key is replaced, and neither the lost device nor its contact can learn of it.
 pub(super) const LOSS: &str = "

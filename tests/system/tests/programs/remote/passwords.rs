@@ -1,4 +1,5 @@
-//! A password that is changed on another device, in each way and with the host in each state.
+//! A password that is changed on another device, in each way and with the host in each state, and
+//! one that is changed in a page after another device has had it.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -11,6 +12,7 @@ use telegraph_test_support::comes_true;
 
 use super::http::{Caller, URL};
 use super::limits::set;
+use super::people::found;
 
 struct Story<'a> {
     host: Host<'a>,
@@ -25,22 +27,66 @@ struct Story<'a> {
 #[test]
 fn a_host_follows_a_new_password_and_a_new_key() {
     let site = Site::at(Ipv4Addr::LOCALHOST, 1, &[]);
-    let mut story = Story::begin(&site, &["recover", "alice"], "--timeout=120");
+    let mut story = Story::begin(&site, &["recover", "alice", "--keep-key"], "--timeout=120");
     story.waiting();
     story.left_behind_by_its_own_change();
     super::theft::a_new_key_revokes_the_browsers(&mut story.host, &story.phone, &story.code);
 }
 
 #[test]
+fn both_pages_take_a_new_key_with_the_password_if_another_device_has_had_the_old_one() {
+    let site = Site::at(Ipv4Addr::LOCALHOST, 1, &[]);
+    site.system.write_password("alice");
+    let code = site.ok("alice", &["register", "alice"])["recovery_code"].take();
+    let borrow_laptop = |secret: &str| {
+        for profile in ["laptop", "alice"] {
+            fs::write(site.system.password_file(profile), secret).unwrap();
+            site.ok(profile, &["login", "alice"]);
+        }
+    };
+    let change = |page: &Caller, old: &str, new: &str, code: &str| {
+        let form = |code: &str| json!({ "old": old, "new": new, "code": code, "keep_key": false });
+        assert_eq!(page.post("/api/password", &form("")).1["code"], "error-key-shared");
+        assert_eq!(page.post("/api/password", &form("ABCD")).1["code"], "error-recovery-code");
+        assert_eq!(page.post("/api/password", &form(code)), (200, Value::Null));
+    };
+    let confirm_code = |page: &Caller| {
+        let code = found(r#"id="code"[^>]*>([^<]+)"#, &page.text("/api/root", &json!({})));
+        assert_eq!(page.post("/api/confirm-code", &json!({ "group": code })).0, 200);
+        assert!(page.text("/api/list", &json!({})).contains("You have a new key"));
+        code
+    };
+
+    let first = password("alice");
+    let second = "a second password";
+    let third = "a third password";
+    borrow_laptop(&first);
+    let mut host = Host::start_with(&site, URL, &["--push-services=off", "--timeout=120"]);
+    let local = Caller::local(&host);
+    assert_eq!(local.post("/api/enter", &json!({ "way": "unlock", "password": first })).0, 200);
+    change(&local, &first, second, code.as_str().unwrap());
+    let code = confirm_code(&local);
+
+    host.program.kill();
+    borrow_laptop(second);
+    host.restart();
+    let phone = Caller::with_link(&host, "phone").enter(&json!({ "password": second }));
+    let stolen = Caller::with_link(&host, "stolen");
+    change(&phone, second, third, &code);
+    assert_eq!(stolen.status("GET /api/link"), 401);
+    assert_ne!(confirm_code(&phone.enter(&json!({ "password": third }))), code);
+}
+
+#[test]
 #[ignore = "waits for timeouts: faces.sh"]
 fn only_the_new_password_unlocks_after_passwd() {
-    in_each_state(&["passwd"]);
+    in_each_state(&["passwd", "--keep-key"]);
 }
 
 #[test]
 #[ignore = "waits for timeouts: faces.sh"]
 fn only_the_new_password_unlocks_after_a_recovery() {
-    in_each_state(&["recover", "alice"]);
+    in_each_state(&["recover", "alice", "--keep-key"]);
 }
 
 #[test]
@@ -86,7 +132,7 @@ impl<'a> Story<'a> {
         let file = self.host.site.system.profile("alice").join("vault.json");
         let vault = fs::read(&file).unwrap();
         self.old = std::mem::replace(&mut self.new, password("alice"));
-        let change = json!({ "old": self.old, "new": self.new });
+        let change = json!({ "old": self.old, "new": self.new, "keep_key": true });
         assert_eq!(self.phone.post("/api/password", &change).0, 200);
         self.restart();
         fs::write(file, vault).unwrap();
@@ -135,7 +181,7 @@ impl<'a> Story<'a> {
         fs::write(site.system.password_file("laptop"), &self.old).unwrap();
         let new = site.file("new", self.new.as_bytes());
         let command = [self.command, &["--new-password-file", text(&new)]].concat();
-        if self.command == ["passwd"] {
+        if self.command[0] == "passwd" {
             site.ok("laptop", &["login", "alice"]);
             site.ok("laptop", &command);
         } else {
