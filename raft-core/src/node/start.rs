@@ -346,7 +346,6 @@ fn with_effective_heartbeat(config: Config) -> Config {
 }
 
 /// Starts the service and the background tasks once consensus runs. Cannot fail.
-#[expect(clippy::too_many_lines, reason = "it only hands out parts, in an order that matters")]
 fn open(
     parts: NodeParts,
     status: watch::Sender<Status>,
