@@ -18,7 +18,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Response, Status};
 use tonic_prost::ProstCodec;
 
-use super::harness::{Cluster, event, steady};
+use super::harness::{Cluster, event, steady_but};
 use super::proxy::Mode;
 
 /// Stands in front of a member. It passes hellos on with other `rules`, and counts all other calls.
@@ -70,7 +70,7 @@ async fn disguise(cluster: &Cluster, id: u64) -> Disguise {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_before_the_present_rules_is_refused_until_it_is_upgraded() {
-    let cluster = Cluster::formed_on_tcp(steady).await;
+    let cluster = Cluster::formed_on_tcp(steady_but(1)).await;
     let id = 3;
     cluster.halt_each(1..=3).await;
     cluster.proxy(id).set(Mode::Cut);
