@@ -38,12 +38,8 @@ pub(crate) enum Command {
         dir: PathBuf,
         /// The backup file to create; it must not exist.
         file: PathBuf,
-        /// Has no effect: a backup always has the whole log, and with it the last writes before a
-        /// crash, whether they were acknowledged or not.
-        #[arg(long)]
-        whole_log: bool,
         /// Leave out the entry at this position, such as T2-I434, and all later ones.
-        #[arg(long, value_name = "POSITION", conflicts_with = "whole_log")]
+        #[arg(long, value_name = "POSITION")]
         before: Option<Position>,
     },
     /// Make the data directory of a member of a new cluster from a backup. To be run once for each

@@ -52,10 +52,10 @@ pub(crate) fn run(arguments: Arguments, to: &mut dyn Write) -> Result<(), Comman
         Command::Snapshot(Snapshot::Dump { path }) => out.snapshots(&path, snapshot),
         Command::Snapshot(Snapshot::Verify { path }) => out.snapshots(&path, verify_snapshot),
         Command::Identity { dir } => out.identity(&dir),
-        Command::Backup { dir, file, before: Some(position), .. } => {
+        Command::Backup { dir, file, before: Some(position) } => {
             out.backup(&file, &backup_before(&dir, &file, position)?)
         }
-        Command::Backup { dir, file, whole_log: _, before: None } => {
+        Command::Backup { dir, file, before: None } => {
             out.backup(&file, &backup(&dir, &file, Tail::Whole)?)
         }
         Command::Restore(wanted) => out.restore(wanted),

@@ -34,6 +34,12 @@ cargo build --locked --bins --examples
 python3 -B "$here/manual/names.py" "$release" "$PAGES" "$target/debug" "$work/built.json"
 
 echo "-- its commands"
+(
+  "$EXAMPLES/readme" serve --dev &
+  trap 'kill $! && wait' EXIT
+  curl --silent --fail --noproxy '*' --retry 60 --retry-delay 1 --retry-all-errors \
+    localhost:8000/v1/commands --json '{"Add": 5}' | jq --exit-status '.value.Total == 5'
+)
 cargo test --locked --test quick -- --include-ignored walkthrough::the_commands walkthrough::the_session
 PATH=$EXAMPLES:$PATH raft-core/host/test-outside.sh clone guide
 

@@ -22,6 +22,8 @@ PROGRAMS = [
     "examples/own_main",
 ]
 
+INTENDED = Path("tests/compatibility/breaks/flags.txt")
+
 # These tell the project's history, or are for those who change it.
 NOT_THE_MANUAL = re.compile(
     r"CHANGELOG|CONTRIBUTING|ARCHITECTURE|contributing/|tests/|internals|upgrading|compatibility"
@@ -48,10 +50,11 @@ def manual(pages: Path) -> str:
 
 
 def offered(program: Path, command: tuple[str, ...] = ()) -> set[str]:
-    """Returns the commands, flags and variables in the help of a command and of those below it."""
+    """Returns what the help of a command and of those below it has, each flag with its command."""
     call = [str(program), *command, "--help"]
     text = subprocess.run(call, capture_output=True, text=True, env={"LANG": "C"}).stdout
-    names = set(FLAG_IN_HELP.findall(text)) | set(VARIABLE.findall(text))
+    names = {" ".join((*command, flag)) for flag in FLAG_IN_HELP.findall(text)}
+    names |= set(VARIABLE.findall(text))
 
     for word in COMMAND_IN_HELP.findall("".join(COMMANDS_IN_HELP.findall(text))):
         if word != "help" and word not in command:
@@ -59,16 +62,21 @@ def offered(program: Path, command: tuple[str, ...] = ()) -> set[str]:
     return names
 
 
+def is_named(name: str, text: str) -> bool:
+    """A page may name a flag apart from its command."""
+    parts = re.split(" (?=--)", name)
+    return all(re.search(rf"(?<![\w-]){re.escape(part)}(?![\w-])", text) for part in parts)
+
+
 def lost_from_programs(text: str, old: Path, new: Path) -> list[str]:
     lost = []
     for program in PROGRAMS:
-        released = offered(old / program)
-        named = {it for it in released if re.search(rf"(?<![\w-]){re.escape(it)}(?![\w-])", text)}
+        named = {it for it in offered(old / program) if is_named(it, text)}
         if not named:
             sys.exit(f"the help of {old / program} has no name of the manual")
         print(f"{program}: {len(named)} commands, flags and variables")
         lost += [f"{program} {name}" for name in named - offered(new / program)]
-    return lost
+    return list(set(lost) - set(INTENDED.read_text("utf-8").splitlines()))
 
 
 def words_of_product(root: Path) -> set[str]:

@@ -106,7 +106,7 @@ def library(pages: Path) -> str:
     for page in pages_with_rust(pages):
         name = re.sub(r"\W", "_", str(page.relative_to(pages))).lower()
         text = page.read_text("utf-8")
-        # The program on the front pages needs arguments, which manual.sh gives it later.
+        # The program on the front pages needs arguments, so it is run as the example `readme`.
         if page.parent == pages:
             text = text.replace("```rust\n", "```rust,no_run\n")
         items.append(f"#[doc = {json.dumps(text, ensure_ascii=False)}]\npub mod {name} {{}}\n")
@@ -123,6 +123,9 @@ def main() -> None:
         sys.exit(f"{pages} lacks the examples or the pages")
 
     (project / "src").mkdir(parents=True)
+    (project / "examples").mkdir()
+    program = (pages / "README.md").read_text("utf-8").split("```rust\n")[1].partition("```")[0]
+    (project / "examples/readme.rs").write_text(program, "utf-8")
     (project / "Cargo.toml").write_text(manifest(release, pages), "utf-8")
     (project / "src/lib.rs").write_text(library(pages), "utf-8")
     shutil.copy("Cargo.lock", project)

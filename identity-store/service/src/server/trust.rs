@@ -8,7 +8,7 @@ use crate::server::Manager;
 
 impl Manager {
     /// Begins the key log, and waits until it has all accounts. Older programs cannot run
-    /// afterwards. Fails while a member runs one, and without a leader.
+    /// afterwards. Fails without a leader.
     pub async fn finish_upgrade(&self) -> anyhow::Result<()> {
         Ok(self.edge.api.finish_upgrade().await?)
     }

@@ -19,7 +19,7 @@ const NO_KEYS: &str = "none";
 const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 
 const EXPECTED_IDENTITY: &str = "expected a file from `age-keygen`, with each private key whole \
-    and on its own line (if the file is encrypted, pipe `age --decrypt FILE` into `--identity -`)";
+    (if the file is encrypted, pipe `age --decrypt FILE` into `--identity -`)";
 
 #[cfg(not(feature = "encryption"))]
 const NOT_BUILT: &str = "this program was built without the feature `encryption` of raft-core-host";
@@ -122,9 +122,10 @@ impl Identity {
             let mut bytes = Vec::new();
             open(file)?.take(IDENTITY_MAX_BYTES).read_to_end(&mut bytes)?;
 
-            // age takes no space around a key, which pasting often adds.
+            // age takes no spaces or notes around a key, which pasting often adds.
             let text = raft_core_disk::text::decode(&bytes).context(EXPECTED_IDENTITY)?;
-            let keys = Vec::from_iter(text.lines().map(str::trim)).join("\n");
+            let keys = text.split_whitespace().filter(|word| word.starts_with(PRIVATE_KEY));
+            let keys = Vec::from_iter(keys).join("\n");
             check_keys(&keys).context(EXPECTED_IDENTITY)?;
             anyhow::Ok(Identity(keys))
         };

@@ -36,8 +36,6 @@ pub enum Extent {
     Usual,
     /// The last snapshot, and the log after it.
     WithLog,
-    /// The same, and the node must be stopped.
-    WholeLog,
     /// Only a snapshot that the running node writes for it.
     NewSnapshot,
 }
@@ -63,10 +61,6 @@ pub(crate) async fn back_up(
 ) -> anyhow::Result<Made> {
     let noun = program.noun;
     let node = match channel(&data_dir, program).await {
-        Ok(_) if extent == Extent::WholeLog => anyhow::bail!(
-            "--whole-log is for a stopped {noun}, and this one is running; stop it, or omit the \
-             flag"
-        ),
         Ok(channel) => channel,
         Err(error) if !error.is_absent() && !is_stopped(&data_dir) => return Err(error.into()),
         Err(_) if extent == Extent::NewSnapshot => {

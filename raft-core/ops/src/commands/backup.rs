@@ -35,7 +35,7 @@ pub struct BackupArgs<T: Target> {
     /// Have the running member make a scheduled backup now, in its --backup-dir and --backup-url
     /// and with its own recipients. Waits until that is stored.
     #[arg(id = "action:scheduled", long = "scheduled")]
-    #[arg(conflicts_with_all = ["file", "limit", "whole_log", "before", "snapshot", "with_log"])]
+    #[arg(conflicts_with_all = ["file", "limit", "before", "snapshot", "with_log"])]
     scheduled: bool,
     /// Encrypt the backup to these public keys from `age-keygen`, separated by commas, or give
     /// `none` for a plain one [default: the keys of the running member].
@@ -44,17 +44,14 @@ pub struct BackupArgs<T: Target> {
     #[command(flatten)]
     target: T,
     /// Maximum number of bytes to copy in a second, for example 20M. For a running member.
-    #[arg(long, value_name = "BYTES", conflicts_with = "whole_log", value_parser = rate)]
+    #[arg(long, value_name = "BYTES", value_parser = rate)]
     limit: Option<u64>,
-    /// Not needed: the backup of a stopped member always has its whole log.
-    #[arg(long)]
-    whole_log: bool,
     /// Of a stopped member, leave out the entry at this position and all later ones.
-    #[arg(long, value_name = "POSITION", conflicts_with = "whole_log")]
+    #[arg(long, value_name = "POSITION")]
     before: Option<Position>,
     /// Have the running member write a new snapshot, and copy only that. The snapshot can end a
     /// rollback.
-    #[arg(long, conflicts_with_all = ["whole_log", "before"])]
+    #[arg(long, conflicts_with = "before")]
     snapshot: bool,
     /// Copy the last snapshot and the log, instead of a fresh image of the state. Such a backup
     /// shows its commands, and can hold deleted data.
@@ -71,17 +68,7 @@ fn rate(text: &str) -> Result<u64, String> {
 impl<T: Target> BackupArgs<T> {
     pub(super) async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
         let &Particulars { program, warn_of_backup, .. } = of;
-        let Self {
-            file,
-            backup_recipients,
-            target,
-            limit,
-            whole_log,
-            before,
-            snapshot,
-            with_log,
-            ..
-        } = self;
+        let Self { file, backup_recipients, target, limit, before, snapshot, with_log, .. } = self;
         let Some(file) = file else { return make_scheduled(of, &target).await };
 
         ensure!(
@@ -101,10 +88,9 @@ impl<T: Target> BackupArgs<T> {
                 "in a directory, `backups` finds only names that end in .backup or .backup.age",
             );
         }
-        let extent = match (whole_log, snapshot) {
-            (true, _) => Extent::WholeLog,
-            (_, true) => Extent::NewSnapshot,
-            _ if with_log => Extent::WithLog,
+        let extent = match (snapshot, with_log) {
+            (true, _) => Extent::NewSnapshot,
+            (_, true) => Extent::WithLog,
             _ => Extent::Usual,
         };
         let from = target.data_dir()?;

@@ -89,7 +89,7 @@ pub(super) fn write(programs: Programs) -> TempDir {
 
     let data = root.join("data");
     let backup = root.join("shop.backup");
-    let arguments = ["--json", "backup", "--whole-log", text(&data), text(&backup)];
+    let arguments = ["--json", "backup", text(&data), text(&backup)];
     printed(&programs.run("raft-core", &arguments));
     directory
 }

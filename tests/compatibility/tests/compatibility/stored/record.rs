@@ -376,9 +376,8 @@ fn stop(processes: &mut [Process]) {
     others.iter_mut().for_each(|process| assert!(process.terminate().success()));
 }
 
-/// Takes the whole log, since a member that was killed may not know what was committed.
 fn back_up(data: &Path, file: &Path) {
-    printed(&Old.run("raft-core", &["--json", "backup", "--whole-log", text(data), text(file)]));
+    printed(&Old.run("raft-core", &["--json", "backup", text(data), text(file)]));
 }
 
 fn pack(records: &Records, name: &str, root: &Path) {

@@ -110,11 +110,12 @@ fn encrypted_backups_are_listed_without_a_key_and_outlive_a_reinstallation() {
         assert_eq!(site.objects("backups renamed.backup.age")[0]["time_unix_ms"], 0);
         check_order_of_renamed_copies(site, &good);
         site.ends("backups backups --identity key", 0, "intact");
-        let joined = format!("# public key: {PUBLIC} {PRIVATE}");
-        for (unfit, why) in [(joined.as_str(), "no private key"), (&PRIVATE[..50], "line 1")] {
+        fs::write(site.path("noted"), format!("Backups\nPublic key: {PUBLIC} {PRIVATE}")).unwrap();
+        site.ends("backups backups --identity noted", 0, "intact");
+        for (unfit, why) in [(PUBLIC, "no private key"), (&PRIVATE[..50], "line 1")] {
             fs::write(site.path("unfit"), unfit).unwrap();
             let said = site.ends("backups backups --identity unfit", 1, why);
-            assert!(said.contains("on its own line") && !said.contains("UNUSABLE"), "{said}");
+            assert!(said.contains("private key whole") && !said.contains("UNUSABLE"), "{said}");
         }
         for (keys, code) in
             [(format!("# ours {PUBLIC}"), 1), (format!("# ours\r\n{PUBLIC}\r\n"), 0)]
