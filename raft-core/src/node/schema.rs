@@ -150,6 +150,13 @@ impl Stored<'_> {
         snapshot.as_ref().map_or(Ok(()), |file| self.check_snapshot(file, is_purged))?;
         let from = snapshot.map_or(0, |file| file.upto().index.saturating_add(1));
         let newest = log.map_or(Ok(u32::MAX), |log| self.check_log(&log, from))?;
+        for renamed in &self.changes.renamed {
+            tracing::warn!(
+                %renamed,
+                "a backup of an earlier raft-core is read under another name; check that the field \
+                 or variant was only renamed"
+            );
+        }
         if let Some(recorded) = &self.recorded {
             // After a rollback, a version that left no command is free for other types.
             schema.keep(recorded, newest.max(schema.version()));

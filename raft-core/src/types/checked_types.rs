@@ -38,19 +38,26 @@ impl CheckedTypes {
     /// Checks that data with this description is not read wrong. Returns the description if there
     /// is one, and it is not this node's.
     pub(crate) fn check(&self, text: &[u8]) -> Result<Option<Schema>, SchemaChange> {
-        let Some(other) = (self.text != text).then(|| Schema::parse(text)).flatten() else {
-            return Ok(None);
-        };
+        self.other(text).map(|other| self.check_schema(other)).transpose()
+    }
+
+    fn other(&self, text: &[u8]) -> Option<Schema> {
+        (self.text != text).then(|| Schema::parse(text)).flatten()
+    }
+
+    fn check_schema(&self, other: Schema) -> Result<Schema, SchemaChange> {
         match self.own.covers(&other) {
             true => self.own.reads(&other)?,
             false => self.types.describe([&other]).reads(&other)?,
         };
-        Ok(Some(other))
+        Ok(other)
     }
 
-    /// Checks and records the description in a member's hello.
+    /// Checks and records the description in a member's hello. Its names are binding whatever its
+    /// release, because they are in use now.
     pub(crate) fn meet(&self, id: NodeId, text: &[u8]) -> Result<(), SchemaChange> {
-        let other = self.check(text)?.filter(|other| {
+        let other = self.other(text).map(|other| self.check_schema(other.with_binding_names()));
+        let other = other.transpose()?.filter(|other| {
             let narrowed = other.reads(&self.own).unwrap_or_default().narrowed;
             narrowed.iter().any(|change| change.subject == Subject::Command)
         });

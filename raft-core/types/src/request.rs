@@ -157,6 +157,16 @@ mod tests {
         let of = hash::<codec::Json<BTreeMap<String, u8>>>;
         assert_eq!(of(r#"{"a":1,"b":2}"#), of(r#"{"b":2,"a":1}"#));
         assert_ne!(of(r#"{"a":1,"b":2}"#), of(r#"{"a":2,"b":1}"#));
+        assert_eq!(of(r#"{"a":[1,{"x":2}],"b":3}"#), of(r#"{"b":3,"a":[{"x":2},1]}"#));
+        assert_ne!(of(r#"{"a":{"id":1},"b":{"id":2}}"#), of(r#"{"a":{"id":2},"b":{"id":1}}"#));
+        assert_ne!(of(r#"["\",a,b,"]"#), of(r#"["\",b,a,"]"#));
+    }
+
+    #[test]
+    fn order_counts_before_a_part_that_is_not_described() {
+        let of = hash::<(u8, u8, serde_json::Value)>;
+        assert_ne!(of((1_u8, 2_u8, [3_u8, 4])), of((2, 1, [3, 4])));
+        assert_eq!(of((1, 2, [3, 4])), of((1, 2, [4, 3])));
     }
 
     #[test]

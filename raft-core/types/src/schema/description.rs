@@ -32,6 +32,8 @@ pub struct Schema {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Comparison {
+    /// Fields and variants that have another name than in data whose names are not binding.
+    pub renamed: Vec<String>,
     /// Changes after which some values fail to decode, such as a removed last variant.
     pub narrowed: Vec<SchemaChange>,
 }
@@ -166,7 +168,7 @@ impl Schema {
             for (effect, what) in compare(old, new, &subject.to_string()) {
                 match effect {
                     Effect::Renamed if written.binds_names => renamed.push(what),
-                    Effect::Renamed => {}
+                    Effect::Renamed => comparison.renamed.push(what),
                     Effect::Narrowed => {
                         comparison.narrowed.push(SchemaChange::new(subject, version, what));
                     }

@@ -2,7 +2,7 @@
 //!
 //! Hashes of these bytes are stored with idempotency keys, so no release may change them.
 
-use std::slice;
+use std::{mem, slice};
 
 use crate::schema::layout::{DEPTH_MAX, JSON_NAME, Kind, Layout, Part};
 use crate::schema::payload::{Reader, Stop};
@@ -22,7 +22,11 @@ pub(super) fn ordered(layout: &Layout, payload: &[u8]) -> Option<Vec<u8>> {
     match copy(&mut reader, 0, 0, &mut bytes) {
         Ok(()) => reader.bytes.is_empty().then_some(bytes),
         Err(Stop::Rejected) => None,
-        Err(Stop::Unknown | Stop::TooDeep) => Some(sorted(payload.iter().copied())),
+        Err(Stop::Unknown | Stop::TooDeep) => {
+            // A copy is as long as its original. The rest may have maps and sets anywhere.
+            bytes.extend(sorted(payload[bytes.len()..].iter().copied()));
+            Some(bytes)
+        }
     }
 }
 
@@ -69,14 +73,45 @@ fn copy(reader: &mut Reader<'_>, id: usize, depth: usize, to: &mut Vec<u8>) -> R
     Ok(())
 }
 
-/// Copies the members and elements of JSON text in order. It does not tell sets from lists.
 fn copy_json(reader: &mut Reader<'_>, to: &mut Vec<u8>) -> Result<(), Stop> {
+    let before = reader.bytes;
     let length = reader.length()?;
-    let text = reader.bytes.split_off(..length).ok_or(Stop::Rejected)?;
+    to.extend_from_slice(&before[..before.len() - reader.bytes.len()]);
 
-    to.extend((length as u64).to_be_bytes());
-    to.extend(sorted(text.split(|byte| b",{}[]".contains(byte))).join(&b','));
+    let text = reader.bytes.split_off(..length).ok_or(Stop::Rejected)?;
+    to.extend(ordered_json(text).ok_or(Stop::Rejected)?);
     Ok(())
+}
+
+/// Sorts the members of each object and the elements of each array, which may be a set. It uses no
+/// parser, because a client that lacks the feature `json` must get the same bytes.
+fn ordered_json(text: &[u8]) -> Option<Vec<u8>> {
+    // For each open bracket, the text of its part up to there, and the parts within it.
+    let mut open: Vec<(Vec<u8>, Vec<Vec<u8>>)> = Vec::new();
+    let mut part = Vec::new();
+    let mut is_in_string = false;
+
+    let mut bytes = text.iter().copied();
+    while let Some(byte) = bytes.next() {
+        match (byte, is_in_string) {
+            (b'\\', true) => part.extend([byte, bytes.next()?]),
+            (b'{' | b'[', false) => {
+                part.push(byte);
+                open.push((mem::take(&mut part), Vec::new()));
+            }
+            (b',', false) => open.last_mut()?.1.push(mem::take(&mut part)),
+            (b'}' | b']', false) => {
+                let (start, mut within) = open.pop()?;
+                within.push(part);
+                part = [start, sorted(within).join(&b','), vec![byte]].concat();
+            }
+            _ => {
+                is_in_string ^= byte == b'"';
+                part.push(byte);
+            }
+        }
+    }
+    open.is_empty().then_some(part)
 }
 
 pub(crate) fn sorted<T: Ord>(all: impl IntoIterator<Item = T>) -> Vec<T> {
