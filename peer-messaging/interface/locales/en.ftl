@@ -912,7 +912,7 @@ error-holder-version = another version of Telegraph runs on this profile, and `c
 ## Restores, clocks, proxies and memory
 
 error-lost-by-restore = { $why }
-secrets-restored = The server was restored from a backup, and its password or recovery code for you differs from the one that this profile had. If you have set a new one on another device since the restore, that one holds. Otherwise the former one is back, so repeat the change: `telegraph login` with the former password and then `telegraph passwd`, or `telegraph recover` with the former code.
+secrets-restored = The server was restored from a backup, and its password or recovery code for you differs from the one that this profile had. If you have set a new one on another device since the restore, that one holds. Otherwise the former one is back, so repeat the change: `telegraph login` with the former password and then `telegraph passwd --keep-key`, or `telegraph recover --keep-key` with the former code.
 registered-again = { $username } is registered again and logged in. Your key, recovery code, contacts and messages are the same as before.
 session-missing = You are not logged in, so others cannot find you: run `telegraph login`.
 error-offline = This client is offline, and cannot log in by itself. { $why }

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raft_core_ops::cli::output::warning;
 use raft_core_ops::commands::particulars::{Destination, NewNode, Target};
 use raft_core_ops::program::Program;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
@@ -68,11 +67,12 @@ impl Target for SocketArgs {
 
     fn recipients(&self) -> anyhow::Result<Vec<String>> {
         let Some(file) = &self.config else { return Ok(Vec::new()) };
-        // With --data-dir, the file need not exist.
-        if self.data_dir.is_some() && !file.exists() {
-            warning(&format!("{} is missing, so the backup is not encrypted", file.display()));
-            return Ok(Vec::new());
-        }
+        anyhow::ensure!(
+            file.exists(),
+            "{} is missing, and may have had keys for backups. Give --backup-recipients with a \
+             public key, or `none` for a plain backup",
+            file.display()
+        );
         Ok(recipients_in(file)?)
     }
 }

@@ -8,7 +8,8 @@ use anyhow::{Result, ensure};
 use crate::backup::encryption::Recipients;
 use crate::backup::inventory::Inventory;
 use crate::backup::listing::{Depth, outline};
-use crate::backup::location::is_backup;
+use crate::backup::location::{backups_beside, is_backup};
+use crate::backup::source::is_encrypted_file;
 use crate::backup::store::Store;
 
 const BESIDE_ENCRYPTED: &str = "it holds encrypted backups, so nothing plain is stored there. Give \
@@ -41,8 +42,10 @@ pub(super) async fn check_directory(directory: &Path) -> Result<()> {
 /// cannot be listed.
 pub(crate) async fn check_file(file: &Path) -> Result<()> {
     let content = list(&file.with_file_name(".")).await.unwrap_or_default();
+    // An operator may have given an encrypted one any ending.
+    let is_beside_encrypted = backups_beside(file).iter().any(|it| is_encrypted_file(it));
     ensure!(
-        !has_encrypted(&content),
+        !has_encrypted(&content) && !is_beside_encrypted,
         "{} would be a plain backup beside encrypted ones. Give --backup-recipients with a public \
          key, or `none` if you want that",
         file.display()

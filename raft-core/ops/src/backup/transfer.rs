@@ -32,7 +32,9 @@ pub async fn send(file: &Path, listener: TcpListener, tls: &Tls) -> anyhow::Resu
     let accepting = async {
         loop {
             let (stream, _) = listener.accept().await?;
-            if let Ok(Ok(stream)) = timeout(HANDSHAKE_TIMEOUT, tls.accept(stream)).await {
+            if let Ok(Ok(stream)) = timeout(HANDSHAKE_TIMEOUT, tls.accept(stream)).await
+                && tls.is_member(&stream)
+            {
                 return io::Result::Ok(stream);
             }
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use telegraph_service::certs::{self, Authority, CertificateError, Files};
 use telegraph_service::relays::create_key_if_missing;
-use telegraph_service::{ConfigError, Manager};
+use telegraph_service::{ConfigError, Manager, RegistrationPolicy};
 
 use crate::print;
 use crate::settings::Settings;
@@ -80,6 +80,7 @@ impl Development {
             data_dir: Some(self.directory.clone()),
             raft_listen: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))),
             discovery_listen: Some(DiscoveryListen(None)),
+            registration: Some(RegistrationPolicy::Open),
             ..Settings::default()
         };
         // Members and certificates of a real cluster may be named in the environment.

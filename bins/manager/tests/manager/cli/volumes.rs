@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use telegraph_service::certs::{Authority, Files};
 use telegraph_test_support::{PATIENCE, wait_until};
 
 use super::fleet::{Fleet, REST_PORT, address};
@@ -41,7 +42,15 @@ fn a_backup_reaches_only_a_manager_and_takes_the_place_of_data_that_is_kept() {
     let at = format!("{}:{REST_PORT}", address(229));
     let send = format!("volume send --remove {sent} {at} {}", settings(&fleet));
     let sender = std::thread::spawn(move || succeeds(&send));
-    assert_eq!(run(&format!("volume receive {received} {at} {}", settings(&stranger))).0, Some(1));
+    let by_stranger = format!("volume receive {received} {at} {}", settings(&stranger));
+    assert_eq!(run(&by_stranger).0, Some(1));
+
+    let authority = Authority::read(&Files::of(fleet.path("certs").as_ref())).unwrap();
+    let printer = authority.issue_client("printer").unwrap();
+    fs::write(stranger.path("certs/manager.pem"), printer.cert_pem).unwrap();
+    fs::write(stranger.path("certs/manager.key"), printer.key_pem).unwrap();
+    assert_eq!(run(&by_stranger).0, Some(1));
+
     succeeds(&format!("volume receive {received} {at} {}", settings(&fleet)));
     sender.join().unwrap();
     assert!(!Path::new(&sent).exists());

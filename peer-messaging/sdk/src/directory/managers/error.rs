@@ -103,9 +103,10 @@ const SET_UP_ANEW: &str = "the server was set up anew";
 pub const LOST_BY_RESTORE: &str = "the server was restored from a backup, and no longer has \
     this profile's account, password or key. Your messages and contacts are safe. In this profile, \
     repeat what you did after the backup. A registration: `telegraph register NAME`. A new \
-    password: `telegraph login` with the former one, then `telegraph passwd`. A recovery or a new \
-    key: `telegraph recover` with `--keep-key` or `--new-key`, the former recovery code and \
-    this profile's password. If you have set a password on another device, log in with that one";
+    password: `telegraph login` with the former one, then `telegraph passwd --keep-key`. A \
+    recovery or a new key: `telegraph recover` with `--keep-key` or `--new-key`, the former \
+    recovery code and this profile's password. If you have set a password on another device, log \
+    in with that one";
 
 /// Returns the reason in the body of a refusal.
 pub(crate) fn end_reason(body: &[u8]) -> EndReason {

@@ -55,11 +55,18 @@ impl Store {
 
 /// SQLite would let every user read the file. It gives a new WAL the same mode.
 fn keep_private(path: &Path) -> std::io::Result<()> {
-    match path.metadata().map(|it| it.mode()) {
-        Ok(mode) if mode & 0o007 == 0 => Ok(()),
-        Ok(mode) => fs::set_permissions(path, Permissions::from_mode(mode & 0o770)),
-        Err(_) => File::options().write(true).create_new(true).mode(0o600).open(path).map(drop),
+    if !path.exists() {
+        File::options().write(true).create_new(true).mode(0o600).open(path)?;
     }
+    for ending in ["", "-wal", "-shm"] {
+        let mut file = path.to_owned();
+        file.as_mut_os_string().push(ending);
+        let mode = file.metadata().map_or(0, |it| it.mode());
+        if mode & 0o007 != 0 {
+            fs::set_permissions(file, Permissions::from_mode(mode & 0o770))?;
+        }
+    }
+    Ok(())
 }
 
 impl Protocol for Store {

@@ -26,9 +26,9 @@ fn a_backup_by_hand_has_the_keys_of_the_running_node() {
     with_both(|site| {
         let node = site.serve(0, &format!("{} --backup-recipients {PUBLIC}", site.alone(0, 1)));
         site.comes_to("health", 0, "");
-        site.ends("backup usual.backup.age", 0, "It is encrypted");
-        site.ends("backup snapshot.backup.age --snapshot", 0, "It is encrypted");
-        assert!(is_encrypted(site, "usual.backup.age"));
+        site.ends("backup usual.backup", 0, "It is encrypted");
+        site.ends("backup snapshot.backup --snapshot", 0, "It is encrypted");
+        assert!(is_encrypted(site, "usual.backup"));
         assert!(site.command("backup -").output().unwrap().stdout.starts_with(b"age-encryption"));
         site.ends("backup chosen.backup --backup-recipients none", 0, "Wrote");
         assert!(!is_encrypted(site, "chosen.backup"));
