@@ -6,7 +6,7 @@ use std::fmt;
 use std::path::Path;
 
 use anyhow::Result;
-use raft_core::offline::contents::CLOCK_TERM_MIN;
+use raft_core::offline::identity::identity;
 use raft_core_ops::admin::query::ANSWER_TIMEOUT;
 
 use crate::operator::particulars::node_at;
@@ -14,6 +14,9 @@ use crate::operator::survivors::{self, SERVING, Survivor};
 
 /// Beginning of the word that lists the members of a serving manager's cluster.
 const MEMBERS: &str = "members=";
+
+/// Word that says that a serving manager's cluster comes from a restore or a recovery.
+const RESTORED: &str = "origin=restored";
 
 /// What is known of a directory whose manager would not join the serving cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +29,8 @@ enum Verdict {
     Unknown,
 }
 
-/// Works like [`survivors::describe`], and puts the members in front if the manager serves.
+/// Works like [`survivors::describe`], and puts the members and the origin in front if the manager
+/// serves.
 pub async fn describe(data_dir: &Path) -> Result<Option<String>> {
     let found = survivors::describe(data_dir).await?;
     let Some(serving) = found.as_ref().filter(|it| it.starts_with(SERVING)) else {
@@ -35,7 +39,9 @@ pub async fn describe(data_dir: &Path) -> Result<Option<String>> {
 
     let cluster = node_at(data_dir, ANSWER_TIMEOUT).cluster().await?;
     let names = Vec::from_iter(cluster.members.into_iter().map(|it| it.name));
-    Ok(Some(format!("{MEMBERS}{} {serving}", names.join(","))))
+    let ids = identity(data_dir)?;
+    let origin = if ids.lineage_id == ids.cluster_id { "origin=new" } else { RESTORED };
+    Ok(Some(format!("{MEMBERS}{} {origin} {serving}", names.join(","))))
 }
 
 /// Returns `VERDICT MANAGER REASON` for each directory of a machine that would not join the cluster
@@ -91,11 +97,12 @@ fn objection(
         return (!is_member).then(|| (Verdict::Abandoned, "was removed from the cluster".into()));
     }
 
-    // Only a restore or a recovery takes a term from the clock, and both give up all older data. A
+    // A restore or a recovery takes a term from the clock, and gives up all older data. A
     // cluster that has begun empty proves nothing, because this may be the data that it lacks.
     let found = format!("has data of cluster {cluster} up to {last}");
     let serving = witness.cluster;
-    if witness.last.term >= CLOCK_TERM_MIN && witness.last.term > last.term {
+    let is_restored = witness.line.split(' ').any(|word| word == RESTORED);
+    if is_restored && witness.last.term > last.term {
         return Some((Verdict::Abandoned, format!("{found}, which {serving} has replaced")));
     }
     Some((Verdict::Foreign, format!("{found}, while {serving} serves on other hosts")))
@@ -115,7 +122,7 @@ impl fmt::Display for Verdict {
 mod tests {
     use super::*;
 
-    const RECOVERED: &str = "2 b m-2 members=m-2,m-3 serving T1800000000002-I50 new";
+    const RECOVERED: &str = "2 b m-2 members=m-2,m-3 origin=restored serving T1800000000002-I50 new";
 
     fn verdict(own: &str, others: &str) -> String {
         let findings = judge(&format!("1 a {own}\n{others}\n"), "1");
@@ -141,7 +148,7 @@ mod tests {
     fn a_cluster_proves_nothing_if_it_began_empty_does_not_serve_or_has_another_rival() {
         let beside = |cluster| format!("{RECOVERED}\n3 c m-4 members=m-4 serving T5-I9 {cluster}");
         for (others, expected) in [
-            ("2 b m-2 members=m-2 serving T9-I50 empty", "foreign"),
+            ("2 b m-2 members=m-2 origin=new serving T1800000000002-I50 empty", "foreign"),
             ("2 b m-2 running T1800000000002-I50 new", "unknown"),
             (&beside("third"), "unknown"),
             (&beside("old"), "abandoned"),

@@ -11,8 +11,8 @@ const MANAGER: &str = "telegraph-manager";
 const EMBEDDER: &str = "examples/own_main";
 
 /// These are about typed commands, idempotency keys, and certificates from another issuer.
-const NOT_IN_MANAGER: &str = "log strict --idempotency-keys --idempotency-ttl --keep-log-bytes \
-                              --keep-reply-bytes --server-name";
+const NOT_IN_MANAGER: &str = "client log strict --idempotency-keys --idempotency-ttl \
+                              --keep-log-bytes --keep-reply-bytes --server-name";
 
 /// An embedder has its own settings file, HTTP server and log.
 const NOT_IN_EMBEDDER: &str =
