@@ -16,6 +16,7 @@ use tokio::task::spawn_blocking;
 use crate::backup::encryption::Identity;
 use crate::backup::inventory::BackupName;
 use crate::backup::moment::MomentFlags;
+use crate::backup::pasts::{before_overlaps, concerned};
 use crate::backup::piece::PieceName;
 use crate::backup::refusal::Refusal;
 use crate::backup::rewind::{Rewound, check_no_gap};
@@ -48,6 +49,11 @@ async fn pack_route(mut route: Route, moment: Moment, file: &Path) -> Result<()>
     let base = route.bases.iter().find(|it| moment.includes(it.last.index, it.time_unix_ms + 1000));
     let base = base.or(route.bases.last()).context("there is no backup")?.clone();
     route.list_from(&base, moment).await?;
+
+    // Pieces that overlap may be of several pasts, which are restored from a backup before them.
+    let earlier = before_overlaps(&mut route, &base).await?;
+    route.list_from(&earlier, moment).await?;
+    let mut pieces = concerned(&mut route, &earlier).await?;
     let Route { shelf, history, .. } = route;
 
     let mut last = base.last;
@@ -64,11 +70,13 @@ async fn pack_route(mut route: Route, moment: Moment, file: &Path) -> Result<()>
         check_no_gap(last, history.end())?;
     }
 
-    // Pieces that overlap come along, since one may stand in for another, or contradict it.
-    let pieces = history.pieces.iter().filter(|it| it.last >= base.last && it.after < last);
-    let size = shelf.inventory.0.get(&history.name_of(&base)).copied().unwrap_or_default();
-    let mut files = vec![(base.to_string(), size)];
-    files.extend(pieces.map(|it| (it.to_string(), it.bytes)));
+    pieces.retain(|it| it.after.index < last.index);
+
+    // Scripts take the first name for that of the base.
+    let size = |backup: &BackupName| shelf.inventory.0.get(&history.name_of(backup)).copied();
+    let mut files = Vec::from([base, earlier].map(|it| (it.to_string(), size(&it).unwrap_or(0))));
+    files.dedup();
+    files.extend(pieces.iter().map(|it| (it.to_string(), it.bytes)));
 
     let mut bundle = NamedTempFile::new_in(file.with_file_name("."))?;
     bundle.write_all(BUNDLE_MAGIC)?;

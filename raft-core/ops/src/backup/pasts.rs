@@ -57,14 +57,10 @@ pub(super) async fn joinable(
     if wanted.is_none() && !moment.includes(base.last.index.saturating_add(1), 0) {
         return Ok(Joinable::All);
     }
-    // The listing has begun at a time, and may lack most of an earlier past.
-    if goes_back_in_time(&route.history.pieces) {
-        route.list_all().await?;
-    }
 
     let folder = route.folder();
     let folder = folder.display();
-    let concerned = concerned(&route.history.pieces, base);
+    let concerned = concerned(route, base).await?;
     let Some(fork) = find_fork(route, &concerned, identity).await? else {
         return Ok(match wanted {
             Some(_) => Joinable::None(format!("{folder} has only one past, so leave out --past")),
@@ -91,6 +87,16 @@ pub(super) async fn joinable(
         all.push((piece, digest));
     }
     choose(split(all), wanted, &found).map(Joinable::Only)
+}
+
+/// Returns the backup that [`joinable`] may need in place of `base`, judging by the names alone.
+pub(super) async fn before_overlaps(route: &mut Route, base: &BackupName) -> Result<BackupName> {
+    let pieces = concerned(route, base).await?;
+    let overlap = pieces.windows(2).find(|it| it[1].after.index < it[0].last.index);
+    let start = overlap.map_or(u64::MAX, |it| it[1].after.index);
+
+    let earlier = route.bases.iter().find(|it| *it <= base && it.last.index <= start);
+    Ok(earlier.or(route.bases.last()).unwrap_or(base).clone())
 }
 
 /// `found` begins a refusal.
@@ -126,11 +132,17 @@ fn goes_back_in_time(pieces: &[PieceName]) -> bool {
 }
 
 /// Returns the pieces that reach a backup or are newer, and all that could contradict those.
-fn concerned(pieces: &[PieceName], base: &BackupName) -> Vec<PieceName> {
+pub(super) async fn concerned(route: &mut Route, base: &BackupName) -> Result<Vec<PieceName>> {
+    // The listing has begun at a time, and may lack most of an earlier past.
+    if goes_back_in_time(&route.history.pieces) {
+        route.list_all().await?;
+    }
+
+    let pieces = &route.history.pieces;
     let follows =
         |it: &&PieceName| it.last.index >= base.last.index || it.time_unix_ms > base.time_unix_ms;
     let start = pieces.iter().filter(follows).map(|it| it.after.index).min().unwrap_or(u64::MAX);
-    pieces.iter().filter(|it| it.last.index > start).cloned().collect()
+    Ok(pieces.iter().filter(|it| it.last.index > start).cloned().collect())
 }
 
 /// Reads only those of the `pieces` that overlap, which must be ordered by their beginnings.

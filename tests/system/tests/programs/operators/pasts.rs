@@ -99,11 +99,19 @@ fn a_backup_of_the_present_gets_no_later_piece_of_the_lost_past() {
 
 #[test]
 fn a_backup_of_the_lost_past_is_not_taken_for_the_newest_state() {
-    let site = &Site::new(Kind::Host);
-    let _node = set_back(site, "", &["lost", "gone", "away"], true);
-    write(site, "bob");
-    copy(site, "b/.", "offsite");
+    with_both(|site| {
+        let _node = set_back(site, "", &["lost", "gone", "away"], true);
+        write(site, "bob");
+        copy(site, "b/.", "offsite");
 
-    dump(site, "", 1, REFUSAL);
-    dump(site, "--past 2", 0, r#"["alice","bob"]"#);
+        if site.kind == Kind::Host {
+            dump(site, "", 1, REFUSAL);
+            dump(site, "--past 2", 0, r#"["alice","bob"]"#);
+        } else {
+            site.ends("volume pack offsite packed", 0, "");
+            site.ends("volume fetch packed plain --latest", 1, REFUSAL);
+            site.ends("volume fetch packed plain --past 2", 0, "");
+            site.ends("backups plain --try-restore", 0, " 2 accounts");
+        }
+    });
 }
