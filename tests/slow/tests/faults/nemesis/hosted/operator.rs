@@ -1,5 +1,6 @@
 //! The operator's commands, and what each of them promises. None has a flag that overrides a guard.
-//! `--accept-loss` is not one, since `recover` does nothing without it.
+//! `--accept-loss` is not one, since `recover` does nothing without it. But where a refusal offers
+//! to go on without later writes in the archive, the operator does so.
 
 use std::os::unix::process::ExitStatusExt as _;
 use std::time::{Duration, Instant};
@@ -42,6 +43,16 @@ enum End {
     Killed,
 }
 
+/// Returns the flag with which a refusal offers to do without the later writes in the archive.
+fn offered_loss(refusal: &str) -> Option<String> {
+    if refusal.contains("the backups go on to") {
+        return Some("--ignore-backups".into());
+    }
+    let (_, offers) = refusal.split_once("the archived log goes on")?;
+    let (_, position) = offers.rsplit_once(" --until ")?;
+    Some(format!("--until {}", position.split(' ').next()?))
+}
+
 impl Service {
     pub(super) fn draw<T: Clone>(&mut self, from: &[T]) -> T {
         from[self.random().below(from.len() as u64) as usize].clone()
@@ -74,6 +85,11 @@ impl Service {
         let all = format!("{}{said}", String::from_utf8_lossy(&output.stderr)).replace('\n', " ");
         println!("  {host}: {arguments}: {} {step} {all:.200}", output.status);
         assert!(!all.contains("panicked") && !all.starts_with("strace"), "{all}");
+        if let Some(flag) = offered_loss(&all).filter(|_| output.status.code() == Some(1)) {
+            assert!(!arguments.contains(&flag), "anomaly: the offered command is refused: {all}");
+            return self.run(host, &format!("{arguments} {flag}"), attempt, steps);
+        }
+
         let mut words = said.split(|it: char| !it.is_alphanumeric() && it != '-');
         match output.status.code() {
             Some(0) => End::Done(words.find_map(|word| word.parse().ok())),

@@ -70,16 +70,18 @@ impl Program {
     }
 
     pub(super) fn server(&self, host: u8, build: Build) -> Process {
-        self.server_with(host, build, self.archives && host != TRIAL)
+        self.server_with(host, build, false)
     }
 
-    pub(super) fn server_with(&self, host: u8, build: Build, archives: bool) -> Process {
+    /// With `rehearses`, the trial host archives as those of production do.
+    pub(super) fn server_with(&self, host: u8, build: Build, rehearses: bool) -> Process {
         let clock = Clock::of(self.directory.path(), host).install();
-        let mut serve = "serve --no-auth --stop-wait 0s --request-timeout 1s".to_owned();
-        if archives {
-            serve += &format!(" --backup-dir {ARCHIVE}/{host} --backup-log-every 1s");
+        let serve = "serve --no-auth --stop-wait 0s --request-timeout 1s";
+        let mut command = self.command(host, build, &clock, serve);
+        if rehearses {
+            archive(&mut command, host);
         }
-        Process::of(self.command(host, build, &clock, &serve), self.log(host))
+        Process::of(command, self.log(host))
     }
 
     /// Runs a command within another program, if `wrapper` names one. One that hangs ends with 124.
@@ -104,6 +106,9 @@ impl Program {
         if matches!(build, Build::Changed) {
             command.env("NEMESIS_CHANGED_APPLY", "1");
         }
+        if self.archives && host != TRIAL {
+            archive(&mut command, host);
+        }
         if host == TRIAL {
             command.env("NUMBERS_BOOTSTRAP_EXPECT", "1");
         } else {
@@ -113,4 +118,9 @@ impl Program {
         }
         command
     }
+}
+
+fn archive(command: &mut Command, host: u8) {
+    command.env("NUMBERS_BACKUP_DIR", format!("{ARCHIVE}/{host}"));
+    command.env("NUMBERS_BACKUP_LOG_EVERY", "1s");
 }
