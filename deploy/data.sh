@@ -14,7 +14,7 @@
 #                                        on the other hosts, and moves their data into subfolders
 #
 # With --from WORD, backup and recover use only the data of that host, manager or cluster. A recovery then
-# goes on although the bucket has later writes, or cannot be read.
+# goes on although the backups have later writes, or cannot be read.
 # With --before MOMENT, --until MOMENT or --latest, a restore goes on through the archived log. MOMENT is a
 # position, or a time with its zone. --past NUMBER chooses among the pasts of one folder.
 # If the backup that this chooses is damaged, name an earlier entry of the list.
@@ -243,8 +243,8 @@ start_managers() {
 # Replaces the cluster by one from the backup that `sender` has at a path.
 replace_cluster() {
   # A state that the operator has chosen is not compared with the stack's archived log again.
-  local unseen=(--backup-url= --backup-dir=/nowhere)
-  [[ ${words[0]} == recover ]] || needs_choice || unseen=()
+  local unseen=()
+  [[ -z $goes_back ]] || unseen=(--backup-url= --backup-dir=/nowhere)
   for first in $(voter_services); do
     target=$(free_home "$first")
     [[ -z $target ]] || break
@@ -255,7 +255,8 @@ replace_cluster() {
   step "restoring $first-1 on $(host_name "$target")"
   managers_job "${receiver[@]}" --hostname "$first-1" "$(runnable_image "$first")" \
     restore "/data/$now.incoming" --data-dir "/data/restored-$now" "${unseen[@]}" >/dev/null ||
-    refuse "If that names another backup or moment, give it to deploy/data.sh restore."
+    refuse "If that names a folder in /backups, give it to deploy/data.sh restore as $(host_name "$target"):FOLDER." \
+      "To do without later writes, repeat a restore with the --until that it names, or a recovery with --from."
   remember restoring-options "${moment[*]@Q}${past:+ $past}${identity:+ --identity ${identity@Q}} "
   remember restoring "$file"
   in_parallel "$hosts" on_volumes reset --restored "restored-$now"
@@ -286,20 +287,39 @@ open_here() (
 # Succeeds if the program has to choose the files, for a moment or for the newest state of a place.
 needs_choice() { ((${#moment[@]})) || [[ -n $wants_newest ]]; }
 
-# Runs a job with `volume compare`, and fails if a restore would drop the archived log after `file`.
-compare() {
-  local position
-  position=$("$@")
-  [[ -n $position && ${words[0]} == restore ]] && ! needs_choice || return 0
-
-  local command="deploy/data.sh restore ${file@Q}${identity:+ --identity ${identity@Q}}"
-  refuse "$(printf '%s\n' "Nothing was changed, because the archived log goes beyond this backup. To keep those writes:" \
-    "  $command --latest" "To go back to this backup, without them:" "  $command --until $position")"
+# Prints the command for the arguments of a restore that a job has named: `restore_command HOST ARGUMENTS`.
+restore_command() {
+  local arguments=$2
+  case $arguments in
+    /backups*) arguments=$(host_name "$1"):$arguments ;;
+    /files*) arguments="${file@Q} --${arguments#* --}" ;;
+  esac
+  [[ -z $identity ]] || arguments="${arguments% --identity KEY_FILE} --identity ${identity@Q}"
+  echo "  deploy/data.sh restore $arguments"
 }
 
-# Warns if the backup that `sender` has at `path` is of another history than that host's backups.
+# Runs `volume compare`, and fails if a restore would drop archived writes unasked: `compare JOB HOST ARGUMENT...`.
+compare() {
+  local found position better
+  found=$("$@")
+  [[ -n $found && ${words[0]} == restore && -z $goes_back ]] || return 0
+
+  read -r position better <<<"$found"
+  if [[ -n $better ]]; then
+    echo "Nothing was changed, because the archived log goes beyond this backup. To keep those writes:"
+    restore_command "$2" "$better"
+  else
+    echo "Nothing was changed, because the archived log may go beyond this backup. Try again when it can be read."
+  fi >&2
+  refuse "To go back to this backup, without later writes:"$'\n'"$(restore_command "$2" "${file@Q} --until $position")"
+}
+
+# Compares the backup that `sender` has at `path` with that host's backups, and for a restore with the bucket.
 compare_history() {
-  compare job "${sender[@]}" --user 0 --mount "$(backups_mount)" "$tool" volume compare "$path" --backup-dir /backups
+  local run=(job "${sender[@]}" --mount "$(backups_mount)")
+  # The bucket comes with the managers' variables, which 0.1.4 ignores here.
+  [[ ${words[0]} != restore || -n $goes_back ]] || run=(managers_job "${sender[@]}")
+  compare "${run[@]}" --user 0 "$tool" volume compare "$path" --backup-dir /backups
 }
 
 locate_here() {
@@ -402,15 +422,15 @@ restore() {
   replace_cluster "$path"
 }
 
-# Fails if the bucket has writes that the survivor lacks, or may have them, unless the operator has chosen with --from.
-check_bucket() {
+# Fails if a place has writes that the survivor lacks, or may have them, unless the operator has chosen with --from:
+# `check_archive NAME PLACE`.
+check_archive() {
   local better
-  [[ -n ${TELEGRAPH_BACKUP_URL:-} ]] || return 0
-  if ! better=$(managers_job "$holder" --mount "$(data_mount "$survivor")" "$tool" volume newer /data "$TELEGRAPH_BACKUP_URL"); then
-    echo "The bucket was not compared with this data, and may have later writes. Try again when it answers." >&2
+  if ! better=$(managers_job "$holder" --mount "$(data_mount "$survivor")" "$tool" volume newer /data "$2"); then
+    echo "The $1 was not compared with this data, and may have later writes. Try again when it can be read." >&2
   elif [[ -n $better ]]; then
-    printf '%s\n' "The bucket has later writes of this cluster, which a recovery loses. This keeps them:" \
-      "  deploy/data.sh restore $better" >&2
+    echo "The $1 has later writes of this cluster, which a recovery loses. This keeps them:" >&2
+    restore_command "$holder" "$better" >&2
   else
     return 0
   fi
@@ -422,7 +442,9 @@ recover() {
   check_no_restore
   check_all_hosts
   choose_survivor --for-recovery
-  check_bucket
+  [[ -z ${TELEGRAPH_BACKUP_URL:-} ]] || check_archive bucket "$TELEGRAPH_BACKUP_URL"
+  check_archive "backup directory" /backups
+  goes_back=$from
   [[ -n $accepts_loss ]] || refuse "Nothing was changed. If a majority is lost for good, add --accept-loss:" \
     "all later writes are then lost."
   stop_managers
@@ -457,7 +479,8 @@ set_aside() {
   echo "That data is now in folders replaced-TIME of its volumes. To start the managers of $1: deploy/up.sh --no-people"
 }
 
-words=() moment=() past='' wants_newest='' from='' identity='' max_age='' is_confirmed='' accepts_loss='' replicas='' only=''
+words=() moment=() past='' goes_back='' wants_newest='' from='' identity='' max_age=''
+is_confirmed='' accepts_loss='' replicas='' only=''
 while (($#)); do
   case $1 in
     --from) from=${2:?--from needs a host, a manager or a cluster}; shift ;;
@@ -478,6 +501,7 @@ while (($#)); do
 done
 [[ ${words[0]:-}/${#words[@]} =~ ^((backup|restore|try-restore|set-aside)/2|(list|recover)/1)$ ]] || { usage >&2; exit 2; }
 file=${words[1]:-}
+[[ ! ${moment[*]}$past =~ --(before|until|past) ]] || goes_back=yes
 [[ -z $past ]] || ((${#moment[@]})) || moment=(--latest)
 [[ ${#moment[@]}/${words[0]} =~ ^(0/.*|1/.*restore)$ ]] ||
   refuse "only restore and try-restore take --past, and --before, --until or --latest, and only one of them" || exit 2

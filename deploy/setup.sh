@@ -230,26 +230,41 @@ $health
 To do so, run this command again with '--restore DIRECTORY'"
 }
 
+# Fails if `volume compare` has printed this, because a restore would drop archived writes.
+refuse_loss() {
+  local position better keep='Try again when it can be read.'
+  read -r position better <<<"$1"
+  [[ -z $better ]] || keep="To keep those writes, use --restore $better"
+  [[ -z $position ]] || fail "nothing was restored, because the archived log may go beyond this backup.
+$keep
+To go back to this backup, add --until $position, and leave out --latest"
+}
+
 # Accounts that exist are never replaced, so that a repeated command does not undo later changes.
 restore() {
-  local staged=restored-$$ position ending=''
+  local staged=restored-$$ found ending='' chosen=()
   [[ -z $(telegraph-manager volume describe "$data") ]] || fail "nothing was restored, because $data has data. To keep it, leave out
 --restore. To give it up, run 'systemctl stop telegraph-manager', and move its contents away"
   if [[ ! -f $backup || -n $identity${moment[*]} ]]; then
     # Only the name of the original shows its history and its archived log.
-    position=$(with_s3 telegraph-manager volume compare "$backup")
-    [[ -z $position || -n ${moment[*]} ]] || fail "nothing was restored, because the archived log goes beyond this backup.
-To keep those writes, add --latest. To go back to this backup, add --until $position"
+    found=$(with_s3 telegraph-manager volume compare "$backup")
+    [[ -n ${moment[*]} ]] || refuse_loss "$found"
     ending=$(with_s3 telegraph-manager volume fetch "$backup" "$scratch/fetched.backup" ${identity:+"--identity=$identity"} "${moment[@]}")
     [[ -z $ending ]] || echo "$ending"
     backup=$scratch/fetched.backup
   fi
-  # The copy has the chosen state, although the archived log may go on.
-  if [[ $ending =~ T[0-9]+-I[0-9]+ ]]; then moment=("--until=${BASH_REMATCH[0]}"); fi
   telegraph-manager volume check "$backup"
+  if [[ ${moment[*]} =~ --(before|until|past) && $ending =~ T[0-9]+-I[0-9]+ ]]; then
+    # The copy has the state that the operator has chosen, although the archived log may go on.
+    chosen=("--until=${BASH_REMATCH[0]}")
+  else
+    # 0.1.4 would refuse the flag --config.
+    found=$(TELEGRAPH_CONFIG=$config with_s3 telegraph-manager volume compare "$backup" --yes)
+    refuse_loss "$found"
+  fi
   systemctl stop telegraph-manager
   install -d -m 700 -o telegraph -g telegraph "$data" "$data/$staged"
-  with_s3 telegraph-manager restore "$backup" --config "$config" --data-dir "$data/$staged" "${moment[@]}" | sed -n 1p ||
+  with_s3 telegraph-manager restore "$backup" --config "$config" --data-dir "$data/$staged" "${chosen[@]}" | sed -n 1p ||
     fail "if that names another backup or moment, give it to this command"
   telegraph-manager volume reset --restored "$staged" "$data"
 }

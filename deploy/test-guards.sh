@@ -83,10 +83,10 @@ test_a_restore_warns_of_another_history_before_it_asks() {
 }
 
 test_a_restore_of_one_file_stops_nothing_while_the_archived_log_goes_beyond_it() {
-  mock_job() { [[ $* != *'volume compare '*early* ]] || echo T1-I5; }
+  mock_job() { [[ $* != *'volume compare '*early* ]] || echo 'T1-I5 /files --latest'; }
   export -f mock_job
   export TELEGRAPH_BACKUP_URL=s3://bucket
-  local file both='early.backup. .*--latest.*early.backup. .*--until T1-I5$'
+  local file both='early.backup. .*--latest.*early.backup. --until T1-I5'
   touch "$work/early.backup"
   for file in {"$work",b:/backups,s3://bucket}/early.backup; do
     ends 1 "$both" "$work/data.sh" restore "$file" --yes
@@ -94,6 +94,72 @@ test_a_restore_of_one_file_stops_nothing_while_the_archived_log_goes_beyond_it()
     ends 2 'Confirm with --yes' "$work/data.sh" restore "$file" --until T1-I5
     ends 0 '^$' "$work/data.sh" try-restore "$file"
   done
+}
+
+# Copies the scripts to a folder. They end with code 9 at the program's `restore`, and print its job.
+mock_restore() {
+  mkdir "$work/$1"
+  cp "$work"/*.sh "$work/$1"
+  cat >>"$work/$1/common.sh" <<'END'
+docker() { [[ $* != *'volume choose'* ]] || echo 'b b manager-b-1 running T1-I5 c1'; }
+services() { echo 'manager 1'; }
+hosts_of() { echo b; }
+managers_job() { job "$1" --variables "${@:2}"; }
+variables_of() { echo TELEGRAPH_BOOTSTRAP_EXPECT=1; }
+xargs() { cat >/dev/null; }
+mock_job() {
+  case $* in
+    *--variables*'volume compare '* | *'volume newer /data /backups') echo -n "${beyond:-}" ;;
+    *' restore /data/'*) echo "$*" >&2; trap - EXIT; exit 9 ;;
+  esac
+}
+END
+}
+
+test_only_a_chosen_moment_is_not_compared_with_the_bucket_and_the_backup_directory() {
+  mock_restore compared
+  export TELEGRAPH_BACKUP_URL=s3://bucket
+  local source data=$work/compared/data.sh seen='restored-[0-9TZ]+$' unseen='--backup-dir=/nowhere$'
+  touch "$work/own.backup"
+  for source in "$work/own.backup" b:/backups 'b:/backups --latest' s3://bucket; do
+    read -ra source <<<"$source"
+    beyond='T1-I5 s3://bucket/aa --latest' ends 1 '^Nothing was.*restore s3://bucket/aa --latest.*--until T1-I5$' \
+      "$data" restore "${source[@]}" --yes
+    beyond=T1-I5 ends 1 '^Nothing was.*Try again.*--until T1-I5$' "$data" restore "${source[@]}" --yes
+    ends 9 "$seen" "$data" restore "${source[@]}" --yes
+  done
+  beyond='T1-I5 /backups/m/aa --latest' ends 1 'restore b:/backups/m/aa --latest' "$data" restore b:/backups/own.backup
+  beyond=T1-I5 ends 9 "$unseen" "$data" restore b:/backups --until T1-I5 --yes
+  beyond=T1-I5 ends 9 "$unseen" "$data" restore b:/backups --past 2 --yes
+
+  beyond='/backups/m/aa --latest' ends 1 'restore b:/backups/m/aa --latest.*--from c1$' "$data" recover --accept-loss
+  beyond='/backups/m/aa --latest' ends 9 "$unseen" "$data" recover --accept-loss --from c1
+  ends 9 "$seen" "$data" recover --accept-loss
+}
+
+test_the_set_up_stops_nothing_while_the_archived_log_goes_beyond_the_state() {
+  # The script itself needs root and systemd.
+  # shellcheck source=/dev/null
+  source <(sed -n '/^fail()/p; /^refuse_loss()/,/^}/p; /^restore()/,/^}/p' "$scripts/setup.sh")
+  with_s3() { "$@"; }
+  systemctl() { echo stopped; }
+  install() { true; }
+  telegraph-manager() {
+    case $* in
+      'volume compare '*) [[ -z ${TELEGRAPH_CONFIG:-} ]] || echo 'T1-I5 s3://bucket/aa --latest' ;;
+      'volume fetch '*) echo 'The state ends at T1-I5.' ;;
+      restore*) echo "$*" ;;
+    esac
+  }
+  # shellcheck disable=SC2034 # The functions of the script read them.
+  restores() { local backup=$1 moment=("${@:2}") identity='' config=settings data=data scratch=$work; restore; }
+
+  local refusal='beyond this backup.*--restore s3://bucket/aa --latest.*--until T1-I5, and leave out --latest$'
+  touch "$work/own.backup"
+  ends 1 "$refusal" restores "$work/own.backup"
+  ends 1 "$refusal" restores "$work"
+  ends 1 "$refusal" restores "$work" --latest
+  ends 0 'stopped.restore .* --until=T1-I5$' restores "$work" --before=T1-I6
 }
 
 test_data_that_could_bring_the_quorum_back_is_not_deleted() {
@@ -331,7 +397,7 @@ test_a_recovery_stops_nothing_while_the_bucket_has_later_writes() {
   cp "$work"/*.sh "$work/recovery"
   cat >>"$work/recovery/common.sh" <<'END'
 docker() { [[ $* != *'volume choose'* ]] || echo 'b b manager-b-1 running T1-I5 c1'; }
-mock_job() { [[ $* != *'volume newer'* ]] || { [[ $newer != away ]] && echo -n "$newer"; }; }
+mock_job() { [[ $* != *'volume newer /data s3:'* ]] || { [[ $newer != away ]] && echo -n "$newer"; }; }
 step() { echo "$1"; exit 9; }
 END
   export TELEGRAPH_BACKUP_URL=s3://bucket

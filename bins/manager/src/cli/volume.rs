@@ -64,9 +64,14 @@ pub(crate) enum VolumeCommand {
         /// The backup.
         file: PathBuf,
     },
-    /// Warn, and ask at a terminal, if a backup is of another history than those near it. Print its
-    /// position if the archived log in its folder goes beyond that.
-    Compare(CompareArgs),
+    /// Warn, and ask at a terminal, if a backup is of another history than those near it. If the
+    /// archived log may go beyond it, print its position, and any restore that reaches further.
+    Compare {
+        #[command(flatten)]
+        backup: CompareArgs,
+        #[command(flatten)]
+        settings: Box<SettingsArgs>,
+    },
     /// Copy a backup to a new file. With --identity, an encrypted one is decrypted.
     Fetch {
         /// A file, a directory, an s3:// URL, or - for standard input.
@@ -152,7 +157,10 @@ pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
             Input::open(&file).await?.check_key(None)?;
             volume::check_backup(&file)?;
         }
-        VolumeCommand::Compare(args) => args.run(&MANAGER).await?,
+        VolumeCommand::Compare { backup, settings } => {
+            let locations = settings.read()?.locations();
+            backup.run(&MANAGER, &locations).await?;
+        }
         VolumeCommand::Send { file, address, remove, settings } => {
             let tls = credentials(&settings)?;
             let sent = transfer::send(&file, TcpListener::bind(address).await?, &tls).await;

@@ -90,16 +90,7 @@ pub(crate) struct DestinationArgs {
 impl Destination for DestinationArgs {
     fn read(&self, _: Program) -> anyhow::Result<NewNode> {
         let settings = self.settings.read()?;
-        let backup_url = settings.uploads().map(|schedule| schedule.directory);
-        let archives_log = settings.backup_log_every.is_some();
-        let config = settings.configure()?;
-        let backup_dir = config.backups.map(|schedule| schedule.directory);
-        Ok(NewNode {
-            config: config.node,
-            attempt: self.attempt,
-            backup_dir,
-            backup_url,
-            archives_log,
-        })
+        let locations = settings.locations();
+        Ok(NewNode { config: settings.configure()?.node, attempt: self.attempt, locations })
     }
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use raft_core_ops::backup::reach::Locations;
 use telegraph_service::BackupSchedule;
 
 use crate::settings::Settings;
@@ -23,6 +24,14 @@ impl Settings {
     pub(super) fn uploads(&self) -> Option<BackupSchedule> {
         let url = self.backup_url.as_deref()?.trim();
         (!url.is_empty()).then(|| self.schedule(url.into()))
+    }
+
+    pub(crate) fn locations(&self) -> Locations {
+        Locations {
+            backup_dir: self.backup_dir.clone(),
+            backup_url: self.uploads().map(|schedule| schedule.directory),
+            archives_log: self.backup_log_every.is_some(),
+        }
     }
 
     pub(super) fn has_backups(&self) -> bool {

@@ -7,6 +7,7 @@ use raft_core::Config;
 use raft_core::command::schema::Types;
 use raft_core::offline::contents::BackupContents;
 use raft_core_ops::backup::catalogue::{Content, ReadContent};
+use raft_core_ops::backup::reach::Locations;
 use raft_core_ops::cli::output::warning;
 use raft_core_ops::commands::particulars::{Destination, NewNode, Particulars, Target};
 use raft_core_ops::program::Program;
@@ -87,13 +88,12 @@ impl<F: ServeFlags> Destination for NodeArgs<F> {
         // The certificates are needed only if something answers.
         let tls = cluster.tls(program, &self.switches).unwrap_or_default();
         let config = Config { tls, ..cluster.config_without_tls(self.flags.http_address()?)? };
-        Ok(NewNode {
-            config,
-            attempt: 0,
+        let locations = Locations {
             backup_dir: cluster.backup_dir.clone(),
             backup_url: BACKUP_URL.text(&self.switches).map(PathBuf::from),
             archives_log: BACKUP_LOG_EVERY.time(&self.switches).is_some(),
-        })
+        };
+        Ok(NewNode { config, attempt: 0, locations })
     }
 }
 

@@ -33,8 +33,8 @@ pub(crate) struct History {
     pub(super) strays: Vec<String>,
     pub(super) lineage: Option<Lineage>,
     marks: BTreeSet<String>,
-    is_closed: bool,
-    is_abandoned: bool,
+    pub(super) is_closed: bool,
+    pub(super) is_abandoned: bool,
 }
 
 /// A backup and the pieces that follow it without a gap. All of its positions can be restored.
@@ -73,9 +73,9 @@ impl History {
         history
     }
 
-    /// Returns whether the cluster with these marks has made it, and nobody has given it up.
-    pub(super) fn is_current_for(&self, marks: &BTreeSet<String>) -> bool {
-        !self.marks.is_disjoint(marks) && !self.is_closed && !self.is_abandoned
+    /// Returns whether the cluster with these marks has made it.
+    pub(super) fn is_of(&self, marks: &BTreeSet<String>) -> bool {
+        !self.marks.is_disjoint(marks)
     }
 
     pub(super) fn log_folder(&self) -> String {

@@ -66,9 +66,10 @@ pub(super) async fn outline(store: &Store, name: &str, depth: Depth) -> Result<O
             for subfolder in subfolders {
                 let path = format!("{folder}{subfolder}/");
                 let has_marks = id.is_some() && matches!(&*subfolder, "members" | "lineage");
+                let is_wanted = depth == Depth::All && subfolder != "lost+found";
                 if id.is_some() && subfolder == "log" {
                     inventory.0.insert(path, 0);
-                } else if depth == Depth::All || has_marks || is_mark(&subfolder) {
+                } else if is_wanted || has_marks || is_mark(&subfolder) {
                     waiting.push(path);
                 }
             }

@@ -45,6 +45,11 @@ impl MomentFlags {
         let whole = (latest || self.past.is_some()).then_some(Moment::Latest);
         before.map(Moment::Before).or(until.map(Moment::Until)).or(whole)
     }
+
+    /// Returns whether the operator has asked for a state that need not be the newest.
+    pub(crate) fn goes_back(self) -> bool {
+        self.end.before.is_some() || self.end.until.is_some() || self.past.is_some()
+    }
 }
 
 pub(super) fn point(text: &str) -> Result<Point, &'static str> {

@@ -12,6 +12,11 @@ impl CommandLine {
         CommandLine(env::args_os().map(|it| it.to_string_lossy().into_owned()).collect())
     }
 
+    pub(crate) fn without(mut self, flag: &str) -> CommandLine {
+        self.0.retain(|it| it != flag);
+        self
+    }
+
     /// Returns this line with other words in place of a backup or location, or else only those.
     pub(crate) fn replacing(&self, source: &Path, others: &[String]) -> String {
         let source = source.display().to_string();

@@ -9,6 +9,7 @@ use raft_core::Config;
 
 use crate::admin::query::{ANSWER_TIMEOUT, LocalNode};
 use crate::backup::catalogue::ReadContent;
+use crate::backup::reach::Locations;
 use crate::program::Program;
 
 #[derive(Debug)]
@@ -64,15 +65,5 @@ pub struct NewNode {
     pub config: Config,
     /// With a list of members, the number of earlier clusters from the same backup.
     pub attempt: u64,
-    pub backup_dir: Option<PathBuf>,
-    pub backup_url: Option<PathBuf>,
-    /// Whether it has `--backup-log-every`.
-    pub archives_log: bool,
-}
-
-impl NewNode {
-    /// Returns the locations of its scheduled backups.
-    pub(super) fn locations(&self) -> Vec<&Path> {
-        self.backup_dir.iter().chain(&self.backup_url).map(PathBuf::as_path).collect()
-    }
+    pub locations: Locations,
 }

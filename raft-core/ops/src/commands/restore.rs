@@ -13,11 +13,11 @@ use raft_core::offline::restore::{Restore, Restored, restore};
 use crate::admin::socket::{REMOVED, SOCKET};
 use crate::backup::catalogue::Backup;
 use crate::backup::moment::MomentFlags;
-use crate::backup::reach::{Holding, Reach, log_after};
+use crate::backup::reach::{Holding, Locations, Reach, log_after};
 use crate::backup::request::BACKED_UP;
 use crate::backup::restore::{HoldGuard, RivalGuard, give_to_owner, running_others, wanted};
 use crate::backup::rewind::Rewound;
-use crate::backup::shelf::{doubt, is_location};
+use crate::backup::shelf::doubt;
 use crate::backup::source::IdentityFlag;
 use crate::cli::command_line::{CommandLine, quoted};
 use crate::cli::confirmation::Confirmation;
@@ -65,26 +65,37 @@ pub struct RecoverArgs<D: Destination> {
 pub struct CompareArgs {
     /// A backup's file or s3:// URL.
     file: PathBuf,
-    /// Directory with further backups.
-    #[arg(long, value_name = "DIR")]
-    backup_dir: Option<PathBuf>,
     #[command(flatten)]
     confirmation: Confirmation,
 }
 
 impl CompareArgs {
     /// Warns as `restore` does, and then asks. A backup that it cannot open is judged by its name.
-    pub async fn run(&self, of: &Particulars) -> anyhow::Result<()> {
+    pub async fn run(&self, of: &Particulars, node: &Locations) -> anyhow::Result<()> {
         let backup = Backup::read(&self.file, of.content).ok();
-        let of_content = backup.and_then(|it| it.doubt(self.backup_dir.as_deref(), of.content));
+        let backup_dir = node.backup_dir.as_deref();
+        let of_content = backup.as_ref().and_then(|it| it.doubt(backup_dir, of.content));
         let of_name = Box::pin(doubt(&self.file, None)).await;
         let doubts = Vec::from_iter(of_content.into_iter().chain(of_name));
         if !doubts.is_empty() {
             warning(&doubts.join(" "));
             self.confirmation.ask("The service will have only what this backup holds.")?;
         }
-        if let Some((last, _)) = Box::pin(log_after(&self.file)).await? {
-            line(&last.to_string());
+
+        let (last, beyond) = if let Some(backup) = backup {
+            let holding = Holding::of_backup(&backup.origin);
+            (backup.summary.last, Box::pin(holding.exceeded_at(node, &self.file, false)).await)
+        } else {
+            let Some((last, reach)) = Box::pin(log_after(&self.file)).await? else { return Ok(()) };
+            (last, Ok(Some(reach)))
+        };
+        match beyond {
+            Ok(None) => {}
+            Ok(Some(reach)) => line(&format!("{last} {}", quoted(&reach.arguments(false)))),
+            Err(error) => {
+                warning(&format!("{error:#}."));
+                line(&last.to_string());
+            }
         }
         Ok(())
     }
@@ -93,13 +104,13 @@ impl CompareArgs {
 impl<D: Destination> RestoreArgs<D> {
     pub(super) async fn run(&self, of: &Particulars) -> anyhow::Result<ExitCode> {
         let node = self.destination.read(of.program)?;
-        let NewNode { config, attempt, backup_dir, .. } = &node;
+        let NewNode { config, attempt, locations } = &node;
         let identity = self.identity.read(&self.file)?;
         let has_key = identity.is_some();
         let rewound = Rewound::of(&self.file, self.moment, identity, &config.data_dir).await?;
         let Rewound { plain, base, reached, .. } = &rewound;
         let backup = Backup::read(&plain.path, of.content)?.named(base);
-        backup.doubt(backup_dir.as_deref(), of.content).iter().for_each(|it| warning(it));
+        backup.doubt(locations.backup_dir.as_deref(), of.content).iter().for_each(|it| warning(it));
 
         // These words give the same state again, also after the archived log has grown.
         let mut shown = base.display().to_string();
@@ -108,8 +119,10 @@ impl<D: Destination> RestoreArgs<D> {
 
         let wanted = wanted(config.clone(), *attempt);
         Box::pin(self.rivals.check(of.program, config, &plain.path, &wanted)).await?;
-        if self.moment.get().is_none() {
-            let beyond = Box::pin(self.archive_beyond(&node, &rewound, &backup)).await;
+        if !self.moment.goes_back() {
+            let holding = Holding::of_backup(&backup.origin);
+            let is_joined = reached.is_some();
+            let beyond = Box::pin(holding.exceeded_at(locations, &self.file, is_joined)).await;
             self.refuse_loss(&backup, beyond, has_key)?;
         }
 
@@ -123,25 +136,6 @@ impl<D: Destination> RestoreArgs<D> {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Returns where the archived log has writes that the chosen state lacks.
-    async fn archive_beyond(
-        &self,
-        node: &NewNode,
-        rewound: &Rewound,
-        backup: &Backup,
-    ) -> anyhow::Result<Option<Reach>> {
-        if let Some((_, reach)) = log_after(&self.file).await? {
-            return Ok(Some(reach));
-        }
-
-        // A copy has lost its folder, and a file that was made by hand never had one.
-        let mut locations = if node.archives_log { node.locations() } else { Vec::new() };
-        if rewound.reached.is_none() && is_location(&self.file) {
-            locations.push(&self.file);
-        }
-        Holding::of_backup(&backup.origin).exceeded_in(&locations).await
-    }
-
     /// Fails unless nothing was found `beyond` a backup.
     fn refuse_loss(
         &self,
@@ -149,18 +143,18 @@ impl<D: Destination> RestoreArgs<D> {
         beyond: anyhow::Result<Option<Reach>>,
         has_key: bool,
     ) -> anyhow::Result<()> {
-        let file = backup.file.display().to_string();
+        let file = self.file.display();
         let last = backup.summary.last;
-        let typed = CommandLine::typed();
-        let step_back = [file.clone(), "--until".into(), last.to_string()];
+        let typed = CommandLine::typed().without("--latest");
+        let step_back = [backup.file.display().to_string(), "--until".into(), last.to_string()];
         let step_back = typed.replacing(&self.file, &step_back);
 
         match beyond {
             Ok(None) => Ok(()),
             Ok(Some(reach)) => bail!(
                 "nothing was restored, because {file} ends at {last}, and the archived log goes \
-                 on. Run one of these:\n  to keep the writes up to {}\n    {}\n  to go back to this \
-                 backup, without them\n    {step_back}",
+                 on. Run one of these:\n  to keep the writes up to {}\n    {}\n  to go back to \
+                 this backup, without them\n    {step_back}",
                 reach.last,
                 typed.replacing(&self.file, &reach.arguments(has_key))
             ),
@@ -239,7 +233,7 @@ async fn check_backups(of: &Particulars, node: &NewNode) -> anyhow::Result<()> {
     let last = log.last.unwrap_or_default();
 
     let Program { command, noun, .. } = of.program;
-    match Holding::of_node(&survivor, last).exceeded_in(&node.locations()).await {
+    match Holding::of_node(&survivor, last).exceeded_in(&node.locations.all()).await {
         Ok(None) => Ok(()),
         Ok(Some(reach)) => bail!(
             "nothing was recovered, because the log of this {noun} ends at {last}, and the backups \

@@ -56,8 +56,9 @@ fn a_directory_means_its_newest_state_and_a_file_before_that_needs_a_choice() {
         restores(site, go_back, 1);
 
         if site.kind == Kind::Manager {
-            let position = site.ends(&format!("volume compare {file}"), 0, "");
-            assert!(go_back.contains(&format!("--until {} ", position.trim())), "{position}");
+            let said = site.ends(&format!("volume compare {file}"), 0, " --latest");
+            let position = said.split(' ').next().unwrap();
+            assert!(go_back.contains(&format!("--until {position} ")), "{said}");
             site.ends("volume fetch b newest.backup", 0, "The state ends at");
             site.ends("backups newest.backup --try-restore", 0, "2 accounts");
         }
@@ -68,7 +69,7 @@ fn a_directory_means_its_newest_state_and_a_file_before_that_needs_a_choice() {
 fn a_copy_of_a_backup_is_compared_with_the_log_that_the_settings_name() {
     with_both(|site| {
         copy(site, &lose_with_log(site), "copy");
-        let flags = format!("{} --backup-dir b --backup-log-every 1s", site.alone(0, 1));
+        let flags = format!("{} --backup-dir b", site.alone(0, 1));
         for file in ["copy", "alice.backup"] {
             let refusal = site.ends(&format!("restore {file} {flags}"), 1, REFUSAL);
             let [keep, go_back] = offers(&refusal)[..] else { panic!("{refusal}") };
@@ -77,10 +78,48 @@ fn a_copy_of_a_backup_is_compared_with_the_log_that_the_settings_name() {
         }
         restores(site, &format!("restore bob.backup {flags}"), 2);
 
+        // Only a node that archives its log insists on a location that cannot be read.
         let unreadable = flags.replace("--backup-dir b", "--backup-dir key");
-        let refusal = site.ends(&format!("restore copy {unreadable}"), 1, "may go beyond");
-        restores(site, offers(&refusal)[0], 1);
+        restores(site, &format!("restore copy {unreadable}"), 1);
+        let restore = format!("restore copy {unreadable} --backup-log-every 1s");
+        restores(site, offers(&site.ends(&restore, 1, "may go beyond"))[0], 1);
+
+        if site.kind == Kind::Manager {
+            // In a Swarm, each manager has a folder in the directory that the script names.
+            fs::create_dir(site.path("all")).unwrap();
+            copy(site, "b", "all/manager-1");
+            site.ends("volume compare alice.backup --backup-dir all", 0, " all/manager-1/");
+            assert!(
+                !site.ends("volume compare bob.backup --backup-dir all", 0, "").contains("all/")
+            );
+            let compare = "volume compare bob.backup --backup-dir key --backup-log-every 1s";
+            assert!(site.ends(compare, 0, "was not read").contains("\nT"));
+        }
     });
+}
+
+#[test]
+fn a_location_that_is_behind_another_one_is_not_taken_for_the_newest_state() {
+    let site = &Site::new(Kind::Host);
+    let mut node = serve(site, "");
+    write(site, "alice");
+    node.terminate();
+    copy(site, "b", "behind");
+
+    let node = serve(site, "");
+    write(site, "bob");
+    site.lose(0, node);
+
+    let first = site.objects("backups behind")[0]["file"].as_str().unwrap().to_owned();
+    let flags = format!("{} --backup-dir b", site.alone(0, 1));
+    for source in [first.as_str(), "behind", "behind --latest"] {
+        let refusal = site.ends(&format!("restore {source} {flags}"), 1, REFUSAL);
+        let [keep, go_back] = offers(&refusal)[..] else { panic!("{refusal}") };
+        restores(site, keep, 2);
+        if source != first {
+            restores(site, go_back, 1);
+        }
+    }
 }
 
 #[test]

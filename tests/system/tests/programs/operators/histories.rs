@@ -262,6 +262,10 @@ fn a_server_that_was_set_back_leaves_its_old_history_alone() {
     site.ends(&dump(&old), 0, r#"["alice","lost"]"#);
     site.ends("status", 0, "a clone of this server");
 
+    // The cure that `status` names works, although the present history has gone further.
+    let settings = format!("{} --backup-dir b {plan}", site.alone(1, 1));
+    site.ends(&format!("restore {old} {settings}"), 0, "Created");
+
     fs::write(site.path(&old).join("abandoned"), "").unwrap();
     site.ends("backup --scheduled", 0, "");
     eventually("the end of the report", || {
