@@ -97,7 +97,8 @@ def lost_from_sources(text: str, release: Path) -> list[str]:
         endings = [metric.split("_", parts)[-1] for parts in range(3)]
         names.add(next((it for it in endings if it in old), metric))
 
-    named = names & old
+    # A hosted service derives its variables from its flags, and its help shows them.
+    named = {it for it in names & old if not it.startswith("SEATS_")}
     print(f"sources: {len(named)} metrics, flags and variables")
     return list(named - words_of_product(Path.cwd()))
 

@@ -34,10 +34,13 @@ fn restores(site: &Site, command: &str, people: usize) {
 
 /// Loses a node whose newest backup has alice, and whose archived log has bob. Returns that backup.
 fn lose_with_log(site: &Site) -> String {
-    let node = serve(site, "");
+    let mut node = serve(site, "");
     write(site, "alice");
     site.ends("backup --scheduled", 0, "");
     write(site, "bob");
+    // A manager logs entries of its own, so only the backup of a stopped one is sure to have all.
+    node.terminate();
+    site.ends("backup last.backup", 0, "");
     site.lose(0, node);
     site.objects("backups b").pop().unwrap()["file"].as_str().unwrap().into()
 }
@@ -76,7 +79,7 @@ fn a_copy_of_a_backup_is_compared_with_the_log_that_the_settings_name() {
             restores(site, keep, 2);
             restores(site, go_back, 1);
         }
-        restores(site, &format!("restore bob.backup {flags}"), 2);
+        restores(site, &format!("restore last.backup {flags}"), 2);
 
         // Only a node that archives its log insists on a location that cannot be read.
         let unreadable = flags.replace("--backup-dir b", "--backup-dir key");
@@ -90,9 +93,9 @@ fn a_copy_of_a_backup_is_compared_with_the_log_that_the_settings_name() {
             copy(site, "b", "all/manager-1");
             site.ends("volume compare alice.backup --backup-dir all", 0, " all/manager-1/");
             assert!(
-                !site.ends("volume compare bob.backup --backup-dir all", 0, "").contains("all/")
+                !site.ends("volume compare last.backup --backup-dir all", 0, "").contains("all/")
             );
-            let compare = "volume compare bob.backup --backup-dir key --backup-log-every 1s";
+            let compare = "volume compare last.backup --backup-dir key --backup-log-every 1s";
             assert!(site.ends(compare, 0, "was not read").contains("\nT"));
         }
     });
