@@ -122,7 +122,7 @@ impl fmt::Display for Verdict {
 mod tests {
     use super::*;
 
-    const RECOVERED: &str = "2 b m-2 members=m-2,m-3 origin=restored serving T1800000000002-I50 new";
+    const RECOVERED: &str = "2 b m-2 members=m-3 origin=restored serving T1800000000002-I50 new";
 
     fn verdict(own: &str, others: &str) -> String {
         let findings = judge(&format!("1 a {own}\n{others}\n"), "1");
