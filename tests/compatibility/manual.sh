@@ -40,7 +40,8 @@ echo "-- its commands"
   curl --silent --fail --noproxy '*' --retry 60 --retry-delay 1 --retry-all-errors \
     localhost:8000/v1/commands --json '{"Add": 5}' | jq --exit-status '.value.Total == 5'
 )
-cargo test --locked --test quick -- --include-ignored walkthrough::the_commands walkthrough::the_session
+# These two choose the same ports.
+cargo test --locked --test quick -- --include-ignored --test-threads=1 walkthrough::the_commands walkthrough::the_session
 PATH=$EXAMPLES:$PATH raft-core/host/test-outside.sh clone guide
 
 echo "-- its examples at work, also on the data of the release"
