@@ -238,7 +238,7 @@ stage_power_losses() {
   [[ -w /dev/fuse ]] || missing "access to /dev/fuse"
   ((EUID == 0)) || need fusermount3 fuse3
   need_programs
-  POWER_LOSS_SEED=1 timeout --kill-after 60 1200 tests/slow/power_loss.sh
+  POWER_LOSS_SEED=1 timeout --kill-after 60 1200 tests/system/power_loss.sh
 }
 
 # Clusters under faults, in virtual time. A run has to be the same when it is repeated, and a planted
@@ -265,7 +265,7 @@ stage_browser() {
   need chromedriver chromium chromium-driver fonts-dejavu-core fonts-noto-color-emoji
   python3 -m pip --version >/dev/null || install_packages python3-pip || missing "pip, for axe-core"
   need_programs
-  tests/slow/faces.sh
+  tests/system/faces.sh
 }
 
 # The remote web UI behind Caddy, from its Compose file.
@@ -292,15 +292,15 @@ need_nemesis() {
 stage_real_faults() {
   need_nemesis
   need_programs
-  NEMESIS_SEED=1 timeout --kill-after 60 1500 tests/slow/nemesis.sh
+  NEMESIS_SEED=1 timeout --kill-after 60 1500 tests/system/nemesis.sh
 }
 
 # A hosted service under one seed of faults and an operator's mistakes, and under power losses.
 stage_operator() {
   need_nemesis
   [[ -w /dev/fuse ]] || missing "access to /dev/fuse"
-  timeout --kill-after 60 1500 tests/slow/hosted.sh 1
-  timeout --kill-after 60 600 tests/slow/hosted.sh --power-losses 1 7
+  timeout --kill-after 60 1500 tests/system/hosted.sh 1
+  timeout --kill-after 60 600 tests/system/hosted.sh --power-losses 1 7
 }
 
 stage_containers() {
@@ -379,13 +379,13 @@ stage_previous_manual() {
 stage_previous_release() {
   need_releases
   tests/compatibility/mixed.sh
-  tests/slow/hosted.sh --upgrade
+  tests/system/hosted.sh --upgrade
 }
 
 # The operator's fault test must find the known faults of earlier releases.
 stage_known_faults() {
   need_releases
-  tests/slow/hosted.sh --find-bugs
+  tests/system/hosted.sh --find-bugs
 }
 
 # Managers as processes on a network that is cut and renumbered.

@@ -12,8 +12,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 CORE = "raft-core"
-# Releases have offered this package, but no public crate needs it, so it stays out of a registry.
-RELEASE_ONLY = "telegraph-input"
 # The guides that say how to add a dependency, and their modules in rustdoc. The repository has
 # only the checkout's form of them.
 GUIDES = {
@@ -69,8 +67,6 @@ class Export:
             if "\npublish = true\n" not in manifest:
                 continue
             name = package = field(manifest, "name")
-            if options.prefix and name == RELEASE_ONLY:
-                continue
             if options.prefix or name == CORE:
                 package = options.name + re.sub(rf"^({CORE}|telegraph)", "", name)
             self.crates[name] = Crate(folder, name, package, field(manifest, "description"))

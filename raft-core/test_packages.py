@@ -11,8 +11,6 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 # The libraries that users name. Any other package must be a dependency.
 ENTRANCES = {"raft_core", "raft_core_client", "raft_core_host", "raft_core_redb", "raft_core_sqlite"}
-# Only a release has this one, and not a registry.
-RELEASE_ONLY = "telegraph_input"
 DEPENDENCY_ON_CHECKOUT = r'"(file:///path/to|\.\.)/telegraph'
 LEFTOVERS = r"file:///|\.\./telegraph|path/to/telegraph|cargo add raft-core(?![\w-])|unrelated crate|checkout|git URL"
 # With a prefix, these are the names of nobody's crates, or of other people's.
@@ -35,13 +33,12 @@ def check_manifests(folders: list[Path], prefix: str | None, repository: str | N
     packages = [json.loads(output(*command, folder / "Cargo.toml"))["packages"][0] for folder in folders]
     names = {package["name"] for package in packages}
     used = {dependency["name"] for package in packages for dependency in package["dependencies"]}
-    entrances = ENTRANCES if prefix else ENTRANCES | {RELEASE_ONLY}
     libraries = set()
     for folder, package in zip(folders, packages):
         name = package["name"]
         library = next(target["name"] for target in package["targets"] if target["kind"] == ["lib"])
         libraries.add(library)
-        if library not in entrances and name not in used:
+        if library not in ENTRANCES and name not in used:
             yield f"no package needs {name}"
         if not name.startswith(prefix or "") or package["repository"] != repository:
             yield f"{name} lacks the prefix or the repository"
@@ -54,7 +51,7 @@ def check_manifests(folders: list[Path], prefix: str | None, repository: str | N
             is_ours = other in names or other.startswith(("raft-core", "telegraph"))
             if is_ours and (other not in names or dependency["req"] != f"={package['version']}"):
                 yield f"{name} depends on {other} {dependency['req']}, and not on a package of this export"
-    for library in entrances - libraries:
+    for library in ENTRANCES - libraries:
         yield f"no package has the library {library}"
 
 

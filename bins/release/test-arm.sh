@@ -24,7 +24,7 @@ cargo build "${options[@]}" --workspace --lib --bins --example seats \
 for program in telegraph telegraph-manager telegraph-relay; do
   "${qemu[@]}" "$built/$program" --version
 done
-cargo test "${options[@]}" --tests --package=raft-core-{disk,log,types} --features raft-core-types/json
+cargo test "${options[@]}" --tests --package=raft-core-{base,wire} --features raft-core-wire/json
 
 scratch=$(mktemp -d) node=''
 clean_up() {

@@ -51,7 +51,7 @@ windows() {
   cargo build "${options[@]}" "${public[@]}" --keep-going --lib --bins --examples
   start_wine
   timeout 600 wine "$built/examples/counter.exe" | grep -c 'reads 42' | grep -qx 3
-  cargo test "${options[@]}" --lib --package=raft-core-{discovery,disk,log,net}
+  cargo test "${options[@]}" --lib --package=raft-core-{base,net}
 }
 
 case $* in

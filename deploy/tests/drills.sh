@@ -257,7 +257,7 @@ drill_no_names() {
   # A name server that never answers.
   log=$(docker run --rm --network "$stack" --dns 192.0.2.1 --volume "$TELEGRAPH_CERTS/ca.pem:/ca.pem:ro" \
     --volume "$created/alice.password:/password:ro" "$client_image" --ca /ca.pem --password-file /password \
-    --log raft_core_discovery=debug --dns managers.invalid --sweep "$TELEGRAPH_SUBNET" \
+    --log raft_core_net::discovery=debug --dns managers.invalid --sweep "$TELEGRAPH_SUBNET" \
     register "nameless-$RANDOM" 2>&1)
   grep --quiet 'UDP sweep found=[1-9]' <<<"$log"
   local times

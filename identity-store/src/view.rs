@@ -15,7 +15,7 @@ pub(crate) mod unverified;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
-use raft_core_disk::FileLock;
+use raft_core_base::disk::FileLock;
 
 use crate::error::StoreError;
 use crate::tables::key_values::{ReadSet, WriteBatch};

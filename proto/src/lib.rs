@@ -1,5 +1,7 @@
 //! Telegraph's wire protocols: the messages between managers, clients and peers.
 //!
+//! **This crate is internal** to raft-core and Telegraph, and any release may change its Rust API.
+//!
 //! Each protocol has its own feature, so that a crate links only the ones it uses:
 //!
 //! | feature | module | spoken by |

@@ -34,8 +34,8 @@ declare -A methods=(
   [soak-minutes]='[soak](#soak): minutes of the longest; checks of all'
 )
 # Name, the kinds that do not run its code, paths.
-layers='log and disk||raft-core/log/src raft-core/disk/src
-node||raft-core/src raft-core/client/src raft-core/rpc/src raft-core/types/src raft-core/net/src raft-core/discovery/src proto
+layers='log and disk||raft-core/base/src/log* raft-core/base/src/disk*
+node||raft-core/src raft-core/client/src raft-core/wire/src raft-core/net/src proto
 host and tables|seeds power-losses kills faults soak-minutes|raft-core/host/src raft-core/ops/src raft-core/redb/src
 account directory|operator table-losses table-kills|identity-store/src
 manager|seeds operator table-losses table-kills|bins/manager/src identity-store/service/src
@@ -87,7 +87,7 @@ seeds() {
 }
 
 power-losses() {
-  POWER_LOSS_SEED=$1 POWER_LOSS_CYCLES=$2 tests/slow/power_loss.sh under_load --nocapture | tee "$output" || failed=1
+  POWER_LOSS_SEED=$1 POWER_LOSS_CYCLES=$2 tests/system/power_loss.sh under_load --nocapture | tee "$output" || failed=1
   grep -q 'cycle 1:' "$output"
 }
 
@@ -95,7 +95,7 @@ nemesis() {
   # Programs that are already optimised need no second build.
   local build=(--release)
   [[ ! -v SHIPPED_PROGRAMS ]] || build=()
-  NEMESIS_SEED=$1 tests/slow/nemesis.sh "${build[@]}" "$2" | tee "$output" || failed=1
+  NEMESIS_SEED=$1 tests/system/nemesis.sh "${build[@]}" "$2" | tee "$output" || failed=1
   grep -q 'cycle 1:' "$output"
 }
 
@@ -104,13 +104,13 @@ faults() { NEMESIS_FAULTS=all NEMESIS_CYCLES=$2 nemesis "$1" faults_lose_nothing
 soak-minutes() { NEMESIS_SOAK_MINUTES=$2 nemesis "$1" soak; }
 
 operator() {
-  env -u NEMESIS_FAULTS -u NEMESIS_CYCLES -u NEMESIS_PROGRAM tests/slow/hosted.sh "$1" "$2" | tee "$output" || failed=1
+  env -u NEMESIS_FAULTS -u NEMESIS_CYCLES -u NEMESIS_PROGRAM tests/system/hosted.sh "$1" "$2" | tee "$output" || failed=1
   [[ $(grep -cE '^seed [0-9]+ (passes|fails)' "$output") == "$2" ]]
   ((failed == 0)) || failed=$(grep -c '^seed [0-9]* fails' "$output")
 }
 
 hosted() {
-  env -u NEMESIS_PROGRAM tests/slow/hosted.sh "$@" | tee "$output" || failed=1
+  env -u NEMESIS_PROGRAM tests/system/hosted.sh "$@" | tee "$output" || failed=1
   grep -q 'cycle 1:' "$output"
 }
 

@@ -26,7 +26,8 @@ SHARED = "-p raft-core -p peer-messaging -F raft-core/testing,raft-core/tools"
 
 # Package, other arguments of its build, its sources, files to mutate, choice of its unit tests.
 PARTS = {
-    "log": ("raft-core-log", "", "raft-core/log/src", "wal.rs wal/**", "--skip three_changes"),
+    "log": ("raft-core-base", "", "raft-core/base/src/log", "wal.rs wal/**",
+            "log:: --skip three_changes"),
     "sessions": ("raft-core", SHARED, "raft-core/src",
                  "consensus/apply/sessions.rs consensus/apply/sessions/**", "consensus::"),
     "apply": ("identity-store", SHARED, "identity-store/src", "apply.rs apply/**", ""),
@@ -67,7 +68,7 @@ def offset(text, place):
 class Part:
     def __init__(self, name):
         self.package, self.arguments, sources, files, self.choice = PARTS[name]
-        self.root = f"{sources}/lib.rs"
+        self.root = sources.partition("/src")[0] + "/src/lib.rs"
         files = [f"--file={sources}/{file}" for file in files.split()]
         listed = output("cargo", "mutants", "--list", "--json", "-p", self.package, *files)
         self.mutants = json.loads(listed)

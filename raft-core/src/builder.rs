@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_types::member::{ClusterId, Member, NodeId};
-use raft_core_types::position::Position;
-use raft_core_types::tls::Tls;
+use raft_core_wire::member::{ClusterId, Member, NodeId};
+use raft_core_wire::position::Position;
+use raft_core_wire::tls::Tls;
 use tonic::service::Routes;
 
 use crate::config::Config;

@@ -1,11 +1,11 @@
 //! Sessions, which apply each command once; packs; and subscriptions to applied commands.
 
-pub use raft_core_rpc::packer::Packer;
-pub use raft_core_types::id::{InvalidId, SessionId};
-pub use raft_core_types::key::IdempotencyKey;
-pub use raft_core_types::request::{KeyedAnswer, KeyedRequest};
-pub use raft_core_types::typed_reply::TypedReply;
-pub use raft_core_types::{codec, schema};
+pub use raft_core_wire::id::{InvalidId, SessionId};
+pub use raft_core_wire::key::IdempotencyKey;
+pub use raft_core_wire::request::{KeyedAnswer, KeyedRequest};
+pub use raft_core_wire::rpc::packer::Packer;
+pub use raft_core_wire::typed_reply::TypedReply;
+pub use raft_core_wire::{codec, schema};
 
 pub use crate::node::key_limits::KeyLimits;
 pub use crate::node::session::Session;

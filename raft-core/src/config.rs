@@ -5,9 +5,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use raft_core_types::limits::ENTRY_BYTES;
-use raft_core_types::member::{ClusterId, Member, NodeId};
-use raft_core_types::tls::Tls;
+use raft_core_wire::limits::ENTRY_BYTES;
+use raft_core_wire::member::{ClusterId, Member, NodeId};
+use raft_core_wire::tls::Tls;
 use thiserror::Error;
 
 use crate::types::assembly::Assembly;

@@ -8,7 +8,7 @@
 //! - `propose.rs`: proposals on the leader, and their outcome if it loses leadership.
 //!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has limits,
 //!   `pace.rs` the estimate for them, and `rounds.rs` lets concurrent proposals leave together.
-//! - `log.rs`: the log, on top of `raft_core_log::LogStore`. It also persists votes and the
+//! - `log.rs`: the log, on top of `raft_core_base::log::LogStore`. It also persists votes and the
 //!   committed pointer.
 //! - `replication.rs`: messages between the engines of the members.
 //! - `apply.rs`: committed entries, sessions and snapshots on their way into the state machine.
@@ -74,9 +74,9 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use openraft::LinearizerOption;
 use openraft::errors::{LinearizableReadError, RaftError};
-use raft_core_log::LogStore;
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
+use raft_core_base::log::LogStore;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
 use tokio::sync::watch;
 
 use crate::config::Config;

@@ -7,13 +7,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use raft_core_rpc::tls::TlsError;
-pub use raft_core_types::answer::ReplyError;
-pub use raft_core_types::error::{CommandError, ProposeError};
-use raft_core_types::member::Member;
-use raft_core_types::position::Position;
-pub use raft_core_types::schema::SchemaChange;
-pub use raft_core_types::stop_reason::StopReason;
+pub use raft_core_wire::answer::ReplyError;
+pub use raft_core_wire::error::{CommandError, ProposeError};
+use raft_core_wire::member::Member;
+use raft_core_wire::position::Position;
+pub use raft_core_wire::rpc::tls::TlsError;
+pub use raft_core_wire::schema::SchemaChange;
+pub use raft_core_wire::stop_reason::StopReason;
 use thiserror::Error;
 
 pub use crate::config::ConfigError;

@@ -4,7 +4,7 @@
 //! # Life cycle of a node without a cluster
 //!
 //! 1. At its first start, the node generates its own id and incarnation (`identity.rs`). It looks
-//!    for other nodes as its [`Discovery`](raft_core_discovery::Discovery) specifies
+//!    for other nodes as its [`Discovery`](raft_core_net::discovery::Discovery) specifies
 //!    (`types/assembly.rs`).
 //! 2. In each round it sends a hello to every address it has found (`hello.rs`) and answers the
 //!    hellos of other nodes (`state.rs`). From the answers, `decision.rs` decides the next

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use raft_core_disk::Disk;
+use raft_core_base::disk::Disk;
 use telegraph_proto::raft as proto;
 
 use crate::config::Config;

@@ -52,8 +52,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_core_disk::{Disk, DiskLock, RealDisk};
-use raft_core_types::member::{ClusterId, NodeId, cluster_id};
+use raft_core_base::disk::{Disk, DiskLock, RealDisk};
+use raft_core_wire::member::{ClusterId, NodeId, cluster_id};
 
 use crate::config::Config;
 use crate::error::StartError;

@@ -194,11 +194,11 @@ mod types;
 pub use builder::NodeBuilder;
 pub use config::Config;
 pub use node::Node;
-pub use raft_core_types::answer::Answer;
-pub use raft_core_types::applied::Applied;
-pub use raft_core_types::command::Command;
-pub use raft_core_types::position::Position;
-pub use raft_core_types::tls::Tls;
+pub use raft_core_wire::answer::Answer;
+pub use raft_core_wire::applied::Applied;
+pub use raft_core_wire::command::Command;
+pub use raft_core_wire::position::Position;
+pub use raft_core_wire::tls::Tls;
 pub use storage::offline;
 pub use telemetry::event::Event;
 pub use typed::TypedNode;
@@ -228,7 +228,7 @@ pub mod leader {
 
 /// Metrics as values, as [`Node::metric_families`] and [`Node::storage_health`] return them.
 pub mod metric {
-    pub use raft_core_metrics::{Family, Kind, Series};
+    pub use raft_core_base::metrics::{Family, Kind, Series};
 
     pub use crate::node::health::{StorageHealth, StoredVersions};
     pub use crate::runtime::task_errors::TaskErrors;
@@ -238,7 +238,7 @@ pub mod metric {
 
 /// Reads by remote clients; see the [guide](guide::queries).
 pub mod query {
-    pub use raft_core_types::schema::QueryTypes;
+    pub use raft_core_wire::schema::QueryTypes;
 
     pub use crate::typed::queries::Queries;
     pub use crate::types::query_error::QueryError;

@@ -13,8 +13,8 @@ pub(crate) mod refusals;
 pub(crate) mod registry;
 
 /// Search for the nodes of a cluster: part of [`Assembly`].
-pub use raft_core_discovery as discovery;
-pub use raft_core_types::member::{ClusterId, Member, NodeId, cluster_id};
+pub use raft_core_net::discovery;
+pub use raft_core_wire::member::{ClusterId, Member, NodeId, cluster_id};
 
 pub use crate::types::assembly::Assembly;
 pub use crate::types::membership::{MemberRecord, Members, QuorumHealth, UniqueField};

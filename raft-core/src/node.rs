@@ -56,11 +56,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use raft_core_metrics::{Family, Page};
-use raft_core_types::member::{ClusterId, Member, NodeId};
-use raft_core_types::position::Position;
-use raft_core_types::stop_reason::StopReason;
-use raft_core_types::tls::Tls;
+use raft_core_base::metrics::{Family, Page};
+use raft_core_wire::member::{ClusterId, Member, NodeId};
+use raft_core_wire::position::Position;
+use raft_core_wire::stop_reason::StopReason;
+use raft_core_wire::tls::Tls;
 use tokio::sync::{broadcast, watch};
 use tonic::service::Routes;
 use tonic::transport::Channel;

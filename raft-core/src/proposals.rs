@@ -8,7 +8,7 @@
 //! When the leader is lost, `forward.rs` sends a command again if it was certainly not proposed.
 //! The outcome of all others is unknown, and their callers receive that as an error. The streams,
 //! the replies on them and the rules for a repetition are those of remote clients, too: they are in
-//! the crate `raft-core-rpc`.
+//! the module `rpc` of `raft-core-wire`.
 //!
 //! May use `config`, `consensus`, `error`, `membership`, `runtime`, `storage`, `telemetry`,
 //! `types`.

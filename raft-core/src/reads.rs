@@ -23,10 +23,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_core_types::allowance::allowance_ms;
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::allowance::allowance_ms;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
+use raft_core_wire::stop_reason::StopReason;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::read_index_reply::Result as Reply;
 use tokio::sync::watch;

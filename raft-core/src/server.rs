@@ -39,7 +39,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream::{self, Stream, StreamExt as _};
 use prost::Message as _;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft::raft_service_server::RaftService;
 use telegraph_proto::raft::{
     AppendReply, AppendRequest, Caller, HelloReply, HelloRequest, JoinReply, JoinRequest,

@@ -6,10 +6,10 @@ use std::io::{Read, Write};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft_core_types::codec::Undecodable;
-use raft_core_types::member::ClusterId;
-use raft_core_types::position::Position;
-use raft_core_types::schema::{QueryTypes, SchemaChange, Subject, Types};
+use raft_core_wire::codec::Undecodable;
+use raft_core_wire::member::ClusterId;
+use raft_core_wire::position::Position;
+use raft_core_wire::schema::{QueryTypes, SchemaChange, Subject, Types};
 
 use crate::runtime::applying::{ApplyPanic, applying_one};
 use crate::types::timers::WakeUp;

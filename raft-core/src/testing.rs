@@ -61,9 +61,9 @@ pub use crate::testing::suite::MachineSuite;
 pub use crate::testing::suite::law::{BrokenLaw, Law};
 pub use crate::transport::{Acceptor, AnyConnection, Connection, Tcp, Transport};
 
-pub use raft_core_disk::sim::{Crash, DiskOp, Fault, Flaw, Random, SimDisk};
-pub use raft_core_disk::{Disk, DiskEntry, DiskFile, DiskLock, Space};
-pub use raft_core_log::{
+pub use raft_core_base::disk::sim::{Crash, DiskOp, Fault, Flaw, Random, SimDisk};
+pub use raft_core_base::disk::{Disk, DiskEntry, DiskFile, DiskLock, Space};
+pub use raft_core_base::log::{
     Durable, LogPosition, LogState, LogStats, LogStore, PAYLOAD_MAX_BYTES, POINTER_MAX_BYTES,
     Record,
 };

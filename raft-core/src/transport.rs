@@ -24,7 +24,7 @@ use std::{fmt, io};
 
 use futures_util::future::BoxFuture;
 use raft_core_net::{canonical, dial, listen};
-use raft_core_rpc::tls::MemberTls;
+use raft_core_wire::rpc::tls::MemberTls;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::sync::watch;

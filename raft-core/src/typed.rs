@@ -31,11 +31,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use raft_core_rpc::propose::deadline;
-use raft_core_types::answer::Answer;
-use raft_core_types::position::Position;
-use raft_core_types::schema::Schema;
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::answer::Answer;
+use raft_core_wire::position::Position;
+use raft_core_wire::rpc::propose::deadline;
+use raft_core_wire::schema::Schema;
+use raft_core_wire::stop_reason::StopReason;
 use tokio::time::timeout_at;
 
 use crate::error::{BootstrapError, ReadError};

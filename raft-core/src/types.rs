@@ -1,7 +1,7 @@
 //! Plain values that the whole crate shares: members, status, levels, settings.
 //!
 //! They have no tasks, files or connections. Most of them are public. Those that remote clients
-//! know as well are in the crate `raft-core-types`.
+//! know as well are in the crate `raft-core-wire`.
 //!
 //! - `membership.rs`, `name.rs`: members, and changes to them.
 //! - `waiting.rs`: why a node does not belong to a cluster yet.

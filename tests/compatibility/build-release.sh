@@ -11,7 +11,7 @@ checkout=$PWD
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 release=$target/releases/${commit:0:7}
 # The present service of the fault tests becomes an example of the release.
-service=$checkout/tests/slow/tests/numbers.rs
+service=$checkout/tests/system/tests/numbers.rs
 examples=$release/source/raft-core/host/examples
 
 # Third-party crates are copied from the present build. Cargo would take our present crates for

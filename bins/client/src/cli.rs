@@ -53,7 +53,7 @@ impl Arguments {
         config::language(&words, file.as_ref().ok()).choose();
         let file = file?;
         config::check_switches(&words)?;
-        let command = telegraph_input::any_case(Self::command().version(version));
+        let command = raft_core_base::input::any_case(Self::command().version(version));
         let command = overview::apply(help::translate(file.apply(command)?, Language::current()));
         let matches = command.clone().try_get_matches_from(&words).or_else(|error| {
             let unknown = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);

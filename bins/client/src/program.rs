@@ -307,7 +307,7 @@ fn read_stdin() -> Result<String, CommandError> {
     // all messages. The error then names its length, unless the text is longer than this limit.
     let limit = 4 * MAX_TEXT_BYTES as u64;
     let read = io::stdin().lock().take(limit).read_to_end(&mut bytes);
-    let text = read.and_then(|_| raft_core_disk::text::decode(&bytes));
+    let text = read.and_then(|_| raft_core_base::disk::text::decode(&bytes));
     let text = text.map_err(|error| usage(phrase!("error-stdin", error)))?;
     Ok(text.strip_suffix('\n').unwrap_or(&text).to_owned())
 }
@@ -319,7 +319,7 @@ fn confirm_deletion(is_final: bool) -> Result<(), CommandError> {
     output::note(&if is_final { t!("confirm-deletion") } else { t!("confirm-recoverable") });
     let mut typed = String::new();
     io::stdin().read_line(&mut typed).map_err(|error| usage(phrase!("error-stdin", error)))?;
-    if telegraph_input::is_word(&typed, &t!("deletion-word")) {
+    if raft_core_base::input::is_word(&typed, &t!("deletion-word")) {
         Ok(())
     } else {
         Err(usage(phrase!("error-not-deleted")))

@@ -119,16 +119,16 @@ impl Operations {
 
 fn listen(text: &str) -> Result<SocketAddr, &'static str> {
     let port = RelayConfig::default().listen.port();
-    telegraph_input::socket_address(text, port).ok_or("must be IP:PORT, such as 0.0.0.0:7443")
+    raft_core_base::input::socket_address(text, port).ok_or("must be IP:PORT, such as 0.0.0.0:7443")
 }
 
 fn address_or_off(text: &str) -> Result<AddressOrOff, &'static str> {
-    if telegraph_input::is_word(text, "off") {
+    if raft_core_base::input::is_word(text, "off") {
         return Ok(None);
     }
-    telegraph_input::socket_address(text, 7444).map(Some).ok_or("must be IP:PORT or `off`")
+    raft_core_base::input::socket_address(text, 7444).map(Some).ok_or("must be IP:PORT or `off`")
 }
 
 fn bytes(text: &str) -> Result<u64, &'static str> {
-    telegraph_input::bytes(text).ok_or("must be a number of bytes, such as 500k or 4M")
+    raft_core_base::input::bytes(text).ok_or("must be a number of bytes, such as 500k or 4M")
 }

@@ -4,7 +4,7 @@
 #   deploy/kubernetes/tests/object-store.sh PROGRAMS [CASE...]
 #
 # The cases mostly wait for the next minute, so they run at once, each with its own network and store.
-# The case `any_position` needs NUMBERS, the program that tests/slow/tests/numbers.rs builds.
+# The case `any_position` needs NUMBERS, the program that tests/system/tests/numbers.rs builds.
 # shellcheck source-path=SCRIPTDIR disable=SC2317 # The functions are called by their names.
 set -euo pipefail
 if [[ ! -x ${1:-}/examples/seats ]]; then

@@ -34,8 +34,7 @@ pub enum LogFormat {
 }
 
 /// Default filter: info from Telegraph's own crates, and warnings from others.
-pub const DEFAULT_FILTER: &str = "warn,telegraph_manager=info,raft_core=info,\
-    raft_core_discovery=info,identity_store=info";
+pub const DEFAULT_FILTER: &str = "warn,telegraph_manager=info,raft_core=info,identity_store=info";
 
 /// Starts logging with a filter in the syntax of `tracing_subscriber::EnvFilter`, for example
 /// `info,telegraph_manager=debug`. Fails if the filter is malformed or logging was started before.

@@ -13,7 +13,7 @@ use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raft_core_disk::FileLock;
+use raft_core_base::disk::FileLock;
 
 use crate::error::StoreError;
 

@@ -11,7 +11,6 @@ use rustls::pki_types::ServerName;
 use telegraph_proto::account::AccountId;
 use telegraph_proto::relay::hello::Purpose;
 use telegraph_proto::relay::{Hello, OpenLine, Verdict};
-use telegraph_tls::{Identity, is_wrong_key};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsConnector;
@@ -22,6 +21,7 @@ use crate::error::{Error, accepted};
 use crate::frame::{self, ALPN, RING_TIMEOUT};
 use crate::line::{Line, LineEvent, Ring};
 use crate::proxy::Proxy;
+use crate::tls::{Identity, is_wrong_key};
 
 /// Time until a verdict: a ring, and a lookup and three round trips of 2 s.
 const OPEN_TIMEOUT: Duration = RING_TIMEOUT.saturating_add(Duration::from_secs(8));

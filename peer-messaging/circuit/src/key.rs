@@ -11,10 +11,10 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use sha2::{Digest as _, Sha256};
 use telegraph_proto::account::{AccountId, PublicKey};
-use telegraph_tls::{Identity, to_pkcs8};
 use zeroize::Zeroizing;
 
 use crate::pass::{self, Pass};
+use crate::tls::{Identity, to_pkcs8};
 
 /// Ed25519 key that the relays of a cluster prove, and with which its managers sign passes. It
 /// gives no access to managers or messages.
@@ -33,7 +33,7 @@ impl RelayKey {
 
     /// Reads a PEM file. Fails unless it holds an Ed25519 key; the error names file and remedy.
     pub fn read(path: &Path) -> io::Result<Self> {
-        let pem = raft_core_disk::text::read_pem(path).map(Zeroizing::new);
+        let pem = raft_core_base::disk::text::read_pem(path).map(Zeroizing::new);
         pem.and_then(|pem| Self::from_pem(&pem)).map_err(|error| {
             let remedy = match error.kind() {
                 io::ErrorKind::PermissionDenied => "Let this user read it",

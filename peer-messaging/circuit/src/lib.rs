@@ -12,7 +12,7 @@
 //! # What this crate does not do
 //!
 //! It hides nothing from the relay, and does not prove who is at the other end: the two accounts
-//! speak their own TLS within the circuit. The relay itself is `telegraph-relay`.
+//! speak their own TLS (`tls.rs`) within the circuit. The relay itself is `telegraph-relay`.
 
 mod access;
 mod client;
@@ -25,6 +25,8 @@ mod pass;
 mod proxy;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
+pub mod tls;
 
 pub use key::RelayKey;
 pub use proxy::{NotAProxy, Proxy};

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, ValueEnum};
-use raft_core_disk::{RealDisk, replace};
+use raft_core_base::disk::{RealDisk, replace};
 use serde::Serialize;
 use telegraph_proto::text::abridged;
 use telegraph_sdk::local_file::failed;
@@ -44,7 +44,7 @@ impl ConfigFile {
             let why = abridged(&why.to_string());
             CommandError::usage(phrase!("error-config", why, path = path.display()))
         };
-        let text = match raft_core_disk::text::read(&path) {
+        let text = match raft_core_base::disk::text::read(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
             text => text.map_err(|error| unreadable(&error))?,
         };
@@ -65,7 +65,8 @@ impl ConfigFile {
             };
             let alone =
                 Command::new("").arg(Arg::new("it").value_parser(flag.get_value_parser().clone()));
-            let parsed = telegraph_input::any_case(alone).try_get_matches_from(["", "--", value]);
+            let parsed =
+                raft_core_base::input::any_case(alone).try_get_matches_from(["", "--", value]);
             if let Err(error) = parsed {
                 let why = std::error::Error::source(&error).map(|it| format!(": {it}"));
                 let why = why.unwrap_or_default();
@@ -118,7 +119,7 @@ impl Setting {
 /// Changes settings in the file, and keeps the rest of it with its comments.
 pub fn save(profile: &Path, new: &[(&str, toml_edit::Value)]) -> Result<(), CommandError> {
     let path = profile.join("config.toml");
-    let old = match raft_core_disk::text::read(&path) {
+    let old = match raft_core_base::disk::text::read(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         text => text.map_err(failed(&path))?,
     };

@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
-use raft_core_disk::RealDisk;
+use raft_core_base::disk::RealDisk;
 use serde::Deserialize;
 use serde_json::json;
 use sha2::{Digest, Sha256};
@@ -41,7 +41,7 @@ pub(super) async fn key(State(app): State<Arc<App>>, Open(_): Open) -> String {
         let mut bytes = [0; KEY_BYTES];
         getrandom::fill(&mut bytes).ok().filter(|()| has_lasting_address(&app))?;
         let (file, key) = (app.profile.join(KEY_FILE), hex::encode(bytes));
-        raft_core_disk::replace(&RealDisk, &file, key.as_bytes()).ok().map(|()| key)
+        raft_core_base::disk::replace(&RealDisk, &file, key.as_bytes()).ok().map(|()| key)
     };
     stored_key(&app).or_else(create).unwrap_or_default()
 }

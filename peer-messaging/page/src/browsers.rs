@@ -13,7 +13,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_base::disk::{Disk as _, RealDisk};
 use sha2::{Digest, Sha256};
 use telegraph_interface::CommandError;
 use telegraph_interface::archive::backup::check_empty;
@@ -168,7 +168,7 @@ impl Browsers {
 
     pub(crate) fn remember_url(&self, url: &RemoteUrl) -> Result<()> {
         let (_lock, file) = (self.lock()?, self.folder.join("url"));
-        let written = raft_core_disk::replace(&RealDisk, &file, url.to_string().as_bytes());
+        let written = raft_core_base::disk::replace(&RealDisk, &file, url.to_string().as_bytes());
         Ok(written.map_err(failed(&file))?)
     }
 
@@ -232,7 +232,7 @@ impl Browsers {
         };
         parse(&stored).or_else(|_| {
             let new = create()?;
-            raft_core_disk::replace(&RealDisk, &file, &new).map_err(failed(&file))?;
+            raft_core_base::disk::replace(&RealDisk, &file, &new).map_err(failed(&file))?;
             parse(&new)
         })
     }
@@ -289,7 +289,8 @@ impl Browsers {
 
     fn write(&self, id: &str, browser: &Browser) -> Result<()> {
         let (file, json) = (self.file(id), serde_json::json!(browser).to_string());
-        Ok(raft_core_disk::replace(&RealDisk, &file, json.as_bytes()).map_err(failed(&file))?)
+        Ok(raft_core_base::disk::replace(&RealDisk, &file, json.as_bytes())
+            .map_err(failed(&file))?)
     }
 
     fn remove(&self, id: &str) -> Result<()> {

@@ -124,7 +124,7 @@ async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(
         return Box::pin(unlock(app, &password)).await;
     }
     let (username, options) =
-        (telegraph_input::name(&form.username).parse()?, app.options.lock().await);
+        (raft_core_base::input::name(&form.username).parse()?, app.options.lock().await);
     let is_new_device = form.way != Way::Register && !Profile::has_account(&options.profile);
     // Behind a lock, the client goes on until the code has proved right.
     let running = app.current().online.map(|it| it.client.clone());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use raft_core_disk::RealDisk;
+use raft_core_base::disk::RealDisk;
 use serde::Deserialize;
 use telegraph_interface::CommandError;
 use telegraph_interface::commands::invitation::{explain, parse};
@@ -38,7 +38,8 @@ pub(super) async fn paste(State(app): State<Arc<App>>, Json(form): Json<Pasted>)
 
 pub(super) fn hand_over(profile: &Path, link: &ClusterLink) -> Result<(), CommandError> {
     let file = profile.join(HANDED_OVER);
-    let written = raft_core_disk::replace_unsynced(&RealDisk, &file, link.to_string().as_bytes());
+    let written =
+        raft_core_base::disk::replace_unsynced(&RealDisk, &file, link.to_string().as_bytes());
     Ok(written.map_err(failed(&file))?)
 }
 

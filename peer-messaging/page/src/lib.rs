@@ -37,7 +37,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_base::disk::{Disk as _, RealDisk};
 pub use telegraph_interface::CommandError;
 use telegraph_interface::commands::files::automatic::count_unfetched;
 use telegraph_interface::opening;
@@ -100,7 +100,7 @@ pub async fn run(
     let report = |event: Event| {
         if let Event::Link(link) = &event {
             let _ = std::fs::remove_file(&link_file);
-            let _ = raft_core_disk::replace_unsynced(&RealDisk, &link_file, link.as_bytes());
+            let _ = raft_core_base::disk::replace_unsynced(&RealDisk, &link_file, link.as_bytes());
         }
         report(event);
     };

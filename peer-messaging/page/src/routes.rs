@@ -102,7 +102,7 @@ pub(super) async fn begin(
     Open(online): Open,
     Json(Whom { whom }): Json<Whom>,
 ) -> Outcome<Json<Value>> {
-    let with = match telegraph_input::name(&whom) {
+    let with = match raft_core_base::input::name(&whom) {
         link if is_link(link) => add(&online.client, link).await?,
         name => online.messenger.set_preferences(name, Default::default()).await?.with,
     };

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core_disk::RealDisk;
+use raft_core_base::disk::RealDisk;
 use telegraph_interface::CommandError;
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_sdk::error::ClientError;
@@ -130,8 +130,11 @@ pub(super) async fn bind(
         Ok(server) => server,
         Err(_) => Server::bind(0).await.map_err(refused)?,
     };
-    let saved =
-        raft_core_disk::replace(&RealDisk, &file, server.address().port().to_string().as_bytes());
+    let saved = raft_core_base::disk::replace(
+        &RealDisk,
+        &file,
+        server.address().port().to_string().as_bytes(),
+    );
     saved.map(|()| server).map_err(failed(&file)).map_err(ClientError::into)
 }
 

@@ -65,7 +65,7 @@ async fn greet(
     stream: Admitted<TcpStream>,
 ) -> Option<(Stream, PublicKey, Hello)> {
     let mut stream = Box::new(tls.accept(stream).await.ok()?);
-    let key = telegraph_tls::caller(stream.get_ref().1)?;
+    let key = telegraph_circuit::tls::caller(stream.get_ref().1)?;
     let hello = frame::read(&mut stream).await.ok()?;
     Some((stream, key, hello))
 }

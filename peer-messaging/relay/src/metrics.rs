@@ -1,6 +1,6 @@
 //! Leaf: counters, and the refusals that they count.
 
-use raft_core_metrics::{Counter, CounterFamily, Page};
+use raft_core_base::metrics::{Counter, CounterFamily, Page};
 use telegraph_proto::relay::Outcome;
 
 /// Reason for which a connection is refused: its label in metrics, and the client's verdict.

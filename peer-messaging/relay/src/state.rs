@@ -3,7 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use raft_core_metrics::Page;
+use raft_core_base::metrics::Page;
 use raft_core_net::Admission;
 use telegraph_circuit::RelayKey;
 

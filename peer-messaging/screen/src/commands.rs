@@ -95,7 +95,7 @@ impl Chat {
 
     /// Returns the name of a user who is stored from now on.
     pub(super) async fn look_up(&self, name: &str) -> Result<String, CommandError> {
-        self.holder.ask(Query::LookUp(telegraph_input::name(name).into())).await
+        self.holder.ask(Query::LookUp(raft_core_base::input::name(name).into())).await
     }
 
     async fn change_to(&mut self, name: &str) -> Result<(), CommandError> {

@@ -99,7 +99,7 @@ impl Keymap {
         let (path, mut map) = (file.display(), Self::default());
         let unreadable =
             |why: &dyn std::error::Error| CommandError::usage(phrase!("error-config", path, why));
-        let text = match raft_core_disk::text::read(file) {
+        let text = match raft_core_base::disk::text::read(file) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(map),
             text => text.map_err(|error| unreadable(&error))?,
         };

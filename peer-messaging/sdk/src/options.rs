@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use peer_messaging::Clock;
 use peer_messaging::reach::Proxy;
-use raft_core_discovery::{AddressRange, Discovery, DnsAlias, Sweep};
-use telegraph_input::Host;
+use raft_core_base::input::Host;
+use raft_core_net::discovery::{AddressRange, Discovery, DnsAlias, Sweep};
 
 use crate::profile::settings::Settings;
 use crate::profile::{Profile, ProfileError};
@@ -125,7 +125,8 @@ impl Options {
         if !self.managers.is_empty() {
             // Their number counts as that of the voters, so two spellings must not make two.
             let mut seen = HashSet::new();
-            let given = self.managers.iter().map(|it| telegraph_input::address(it, DEFAULT_PORT));
+            let given =
+                self.managers.iter().map(|it| raft_core_base::input::address(it, DEFAULT_PORT));
             settings.managers = given.filter(|it| seen.insert(it.to_lowercase())).collect();
         }
         if self.dns.is_some() {
@@ -175,7 +176,7 @@ pub(crate) fn discovery(
     let mut static_list = settings.managers.clone();
     // Behind a proxy, only the proxy may be able to resolve the name.
     let alias = settings.dns.iter().filter(|_| Proxy::current().is_some());
-    static_list.extend(alias.map(|it| telegraph_input::address(it, DEFAULT_PORT)));
+    static_list.extend(alias.map(|it| raft_core_base::input::address(it, DEFAULT_PORT)));
     let discovery = Discovery { static_list, dns, cache_file: Some(cache_file), sweep };
     discovery
         .validate()

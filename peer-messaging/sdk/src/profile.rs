@@ -11,7 +11,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use raft_core_disk::{
+use raft_core_base::disk::{
     Disk as _, DiskLock, RealDisk, Replacement, read, remove_unsynced, replace, text,
 };
 use sha2::{Digest, Sha256};

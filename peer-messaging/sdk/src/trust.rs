@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core_disk::text;
+use raft_core_base::disk::text;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -53,7 +53,9 @@ impl Trust {
     /// Parses a fingerprint as tools print it: hexadecimal, in upper or lower case, with or without
     /// colons and a label such as `sha256:`. Fails with [`TrustError::Fingerprint`].
     pub fn parse_fingerprint(text: &str) -> Result<Self, TrustError> {
-        telegraph_input::fingerprint(text).map(Self::Fingerprint).ok_or(TrustError::Fingerprint)
+        raft_core_base::input::fingerprint(text)
+            .map(Self::Fingerprint)
+            .ok_or(TrustError::Fingerprint)
     }
 
     /// Checks the content of an authority's file. Fails with [`TrustError::Authority`], which names

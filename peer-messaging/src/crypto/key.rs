@@ -112,7 +112,7 @@ impl AccountKey {
 
     /// Encodes the key in PKCS#8, as the TLS library requires.
     pub(crate) fn to_pkcs8(&self) -> Zeroizing<Vec<u8>> {
-        telegraph_tls::to_pkcs8(self.0.as_bytes())
+        telegraph_circuit::tls::to_pkcs8(self.0.as_bytes())
     }
 
     fn seal(&self, key: &[u8; 32], purpose: &str) -> Result<Vec<u8>, KeyError> {

@@ -1,7 +1,7 @@
 //! Safety numbers, with which two people make sure that each has the key of the other.
 
+use raft_core_base::input::pasted::Pasted;
 use sha2::{Digest, Sha512};
-use telegraph_input::pasted::Pasted;
 use telegraph_proto::account::AccountId;
 
 /// Number of rounds of the hash. They add 12 bits to the cost of finding a key with given digits.

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use telegraph_input::pasted::Pasted;
+use raft_core_base::input::pasted::Pasted;
 use telegraph_proto::account::{PublicKey, Username};
 
 /// Link of the form `telegraph:NAME?key=HEX&cluster=HEX`. It contains no address and no secret.

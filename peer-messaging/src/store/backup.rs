@@ -4,7 +4,7 @@
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
-use raft_core_disk::{FileReader, FileWriter};
+use raft_core_base::disk::{FileReader, FileWriter};
 
 use crate::model::conversation::Retention;
 use crate::model::envelope::Sender;

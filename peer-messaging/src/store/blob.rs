@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
-use raft_core_disk::{Disk, DiskFile, read_full, remove_unsynced};
+use raft_core_base::disk::{Disk, DiskFile, read_full, remove_unsynced};
 use sha2::{Digest, Sha256};
 use telegraph_proto::peer::FileOffer;
 use tokio::sync::{OwnedRwLockReadGuard, RwLock};

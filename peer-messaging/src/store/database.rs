@@ -6,7 +6,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_core_disk::{Disk as _, FileLock, RealDisk, Replacement, remove_unsynced};
+use raft_core_base::disk::{Disk as _, FileLock, RealDisk, Replacement, remove_unsynced};
 use redb::{
     ReadOnlyTable, ReadableDatabase, ReadableTableMetadata, StorageBackend, TableDefinition,
 };

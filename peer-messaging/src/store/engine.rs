@@ -195,7 +195,7 @@ impl WritableRows for Writing<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use raft_core_disk::sim::{Crash, Fault, SimDisk};
+    use raft_core_base::disk::sim::{Crash, Fault, SimDisk};
     use redb::StorageBackend as _;
 
     use super::*;

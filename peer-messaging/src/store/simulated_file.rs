@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core_disk::sim::SimDisk;
-use raft_core_disk::{Disk as _, DiskFile};
+use raft_core_base::disk::sim::SimDisk;
+use raft_core_base::disk::{Disk as _, DiskFile};
 use redb::StorageBackend;
 
 use crate::store::blob::Blobs;

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 use std::time::Duration;
 
-use raft_core_disk::sim::{Crash, Fault, Flaw, SimDisk};
+use raft_core_base::disk::sim::{Crash, Fault, Flaw, SimDisk};
 use telegraph_test_support::{this_test_program, until_some};
 
 use crate::model::conversation::Page;

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Read;
 use std::path::PathBuf;
 
-use raft_core_disk::sim::{Crash, SimDisk};
+use raft_core_base::disk::sim::{Crash, SimDisk};
 use telegraph_proto::peer::FetchRequest;
 use telegraph_test_support::until_some;
 use tonic::Code;

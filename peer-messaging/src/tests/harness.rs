@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, ready};
-use raft_core_disk::sim::{Crash, SimDisk};
+use raft_core_base::disk::sim::{Crash, SimDisk};
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::identity::{AddressBody, StatementKind};
 use telegraph_proto::peer::Content;

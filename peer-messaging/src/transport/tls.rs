@@ -1,10 +1,10 @@
-//! TLS between two users: that of `telegraph-tls`, with account keys and HTTP/2.
+//! TLS between two users: that of `telegraph-circuit`, with account keys and HTTP/2.
 
 use rustls::{ClientConfig, Error, ServerConfig};
-use telegraph_proto::account::PublicKey;
 #[cfg(test)]
-pub(crate) use telegraph_tls::to_spki;
-pub(crate) use telegraph_tls::{caller, is_wrong_key};
+pub(crate) use telegraph_circuit::tls::to_spki;
+pub(crate) use telegraph_circuit::tls::{caller, is_wrong_key};
+use telegraph_proto::account::PublicKey;
 
 use crate::crypto::key::AccountKey;
 
@@ -19,14 +19,17 @@ pub(crate) struct Identity {
     /// Key that this end proves.
     pub(crate) public_key: PublicKey,
     /// The same identity for any application protocol, such as the relay's.
-    pub(crate) shared: telegraph_tls::Identity,
+    pub(crate) shared: telegraph_circuit::tls::Identity,
 }
 
 impl Identity {
     /// Creates the identity. Fails only by a bug in this program.
     pub(crate) fn new(key: &AccountKey) -> Result<Self, Error> {
         let public_key = key.public_key();
-        Ok(Self { public_key, shared: telegraph_tls::Identity::new(&key.to_pkcs8(), public_key)? })
+        Ok(Self {
+            public_key,
+            shared: telegraph_circuit::tls::Identity::new(&key.to_pkcs8(), public_key)?,
+        })
     }
 
     /// Returns the configuration for connections from any account, which [`caller`] then returns.

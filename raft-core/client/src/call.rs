@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use raft_core_rpc::propose::Patience;
-use raft_core_rpc::reply::{CallResult, NotProcessed, Outcome};
-use raft_core_rpc::status::explain;
-use raft_core_types::allowance::allowance_ms;
-use raft_core_types::error::ProposeError;
-use raft_core_types::position::Position;
+use raft_core_wire::allowance::allowance_ms;
+use raft_core_wire::error::ProposeError;
+use raft_core_wire::position::Position;
+use raft_core_wire::rpc::propose::Patience;
+use raft_core_wire::rpc::reply::{CallResult, NotProcessed, Outcome};
+use raft_core_wire::rpc::status::explain;
 use telegraph_proto::raft;
 use telegraph_proto::raft::read_index_reply::Result as Reply;
 use tokio::time::{Instant, timeout_at};

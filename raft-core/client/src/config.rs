@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use raft_core_discovery::Discovery;
-use raft_core_types::limits::ENTRY_BYTES;
-use raft_core_types::member::ClusterId;
-use raft_core_types::tls::Tls;
+use raft_core_net::discovery::Discovery;
+use raft_core_wire::limits::ENTRY_BYTES;
+use raft_core_wire::member::ClusterId;
+use raft_core_wire::tls::Tls;
 
 use crate::error::ConnectError;
 

@@ -1,6 +1,6 @@
 //! Errors of connecting to a cluster.
 
-use raft_core_rpc::tls::TlsError;
+use raft_core_wire::rpc::tls::TlsError;
 use thiserror::Error;
 
 /// Error of connecting to a cluster or of asking it for a read index. Proposals return a

@@ -4,12 +4,12 @@ use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_core_types::answer::{Answer, ReplyError};
-use raft_core_types::applied::Applied;
-use raft_core_types::codec::{self, Undecodable};
-use raft_core_types::command::Command;
-use raft_core_types::error::{CommandError, ProposeError};
-use raft_core_types::schema::{Schema, SchemaChange};
+use raft_core_wire::answer::{Answer, ReplyError};
+use raft_core_wire::applied::Applied;
+use raft_core_wire::codec::{self, Undecodable};
+use raft_core_wire::command::Command;
+use raft_core_wire::error::{CommandError, ProposeError};
+use raft_core_wire::schema::{Schema, SchemaChange};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;

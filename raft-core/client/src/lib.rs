@@ -67,7 +67,7 @@
 //! # The life of a command
 //!
 //! 1. [`Client::propose`] (`client.rs`) starts a call (`caller.rs`) to the last known leader, or
-//!    else to the first address of the route (`route.rs`), which `raft-core-discovery` filled. A
+//!    else to the first address of the route (`route.rs`), which [`discovery`] filled. A
 //!    [`TypedClient`] (`typed.rs`) encodes the command first.
 //! 2. If there is no connection, one is made: TCP, mutual TLS 1.3 (`tls.rs`), and a `Hello` that
 //!    returns the cluster and node id of the member (`connection.rs`). One connection is one TCP
@@ -82,7 +82,7 @@
 //!    caller decides. A command of a [`Session`] is sent again instead, and applied once.
 //!
 //! The stream, sessions and the check of certificates are those that members use, too: they are in
-//! the crate `raft-core-rpc`.
+//! the module `rpc` of `raft-core-wire`.
 //!
 //! # What this crate does not do
 //!
@@ -106,22 +106,22 @@ mod typed;
 pub use client::{Client, Session};
 pub use config::ClientConfig;
 pub use error::ConnectError;
-pub use raft_core_rpc::packer::Packer;
-pub use raft_core_rpc::tls::TlsError;
-pub use raft_core_types::answer::{Answer, ReplyError};
-pub use raft_core_types::applied::Applied;
-pub use raft_core_types::command::Command;
-pub use raft_core_types::error::{CommandError, ProposeError};
-pub use raft_core_types::id::{ClusterId, InvalidId, SessionId};
-pub use raft_core_types::key::IdempotencyKey;
-pub use raft_core_types::member::{Member, NodeId};
-pub use raft_core_types::position::Position;
-pub use raft_core_types::request;
-pub use raft_core_types::schema::SchemaChange;
-pub use raft_core_types::stop_reason::StopReason;
-pub use raft_core_types::tls::Tls;
-pub use raft_core_types::{codec, typed_reply};
+pub use raft_core_wire::answer::{Answer, ReplyError};
+pub use raft_core_wire::applied::Applied;
+pub use raft_core_wire::command::Command;
+pub use raft_core_wire::error::{CommandError, ProposeError};
+pub use raft_core_wire::id::{ClusterId, InvalidId, SessionId};
+pub use raft_core_wire::key::IdempotencyKey;
+pub use raft_core_wire::member::{Member, NodeId};
+pub use raft_core_wire::position::Position;
+pub use raft_core_wire::request;
+pub use raft_core_wire::rpc::packer::Packer;
+pub use raft_core_wire::rpc::tls::TlsError;
+pub use raft_core_wire::schema::SchemaChange;
+pub use raft_core_wire::stop_reason::StopReason;
+pub use raft_core_wire::tls::Tls;
+pub use raft_core_wire::{codec, typed_reply};
 pub use typed::{TypedClient, TypedSession};
 
 /// Discovery of the cluster's members, a part of [`ClientConfig`].
-pub use raft_core_discovery as discovery;
+pub use raft_core_net::discovery;

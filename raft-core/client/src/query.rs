@@ -12,10 +12,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft_core_types::answer::Answer;
-use raft_core_types::codec;
-pub use raft_core_types::read_level::ReadLevel;
-use raft_core_types::schema::QueryTypes;
+use raft_core_wire::answer::Answer;
+use raft_core_wire::codec;
+pub use raft_core_wire::read_level::ReadLevel;
+use raft_core_wire::schema::QueryTypes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use prost::Message as _;
-use raft_core_rpc::query::{MESSAGE_BYTES, WINDOW, places};
-use raft_core_rpc::status::explain;
-use raft_core_types::schema::QueryTypes;
+use raft_core_wire::rpc::query::{MESSAGE_BYTES, WINDOW, places};
+use raft_core_wire::rpc::status::explain;
+use raft_core_wire::schema::QueryTypes;
 use telegraph_proto::raft::query_service_client::QueryServiceClient;
 use telegraph_proto::raft::tagged_answer::Result as Outcome;
 use telegraph_proto::raft::{Caller, QueryRequest, TaggedQuery};

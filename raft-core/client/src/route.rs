@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_types::member::ClusterId;
-use raft_core_types::schema::Schema;
+use raft_core_wire::member::ClusterId;
+use raft_core_wire::schema::Schema;
 
 use crate::connection::Connection;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_core_types::allowance::allowance;
+use raft_core_wire::allowance::allowance;
 use tokio::time::Instant;
 
 /// Number of hints followed in a row before they are treated as a loop and the other members are

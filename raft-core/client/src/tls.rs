@@ -4,8 +4,8 @@ use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use raft_core_rpc::tls::{CallerTls, TlsError};
-use raft_core_types::tls::Tls;
+use raft_core_wire::rpc::tls::{CallerTls, TlsError};
+use raft_core_wire::tls::Tls;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_rustls::client::TlsStream;

@@ -4,14 +4,14 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_rpc::packer::Packer;
-use raft_core_rpc::session::propose_once;
-use raft_core_types::answer::Answer;
-use raft_core_types::command::Command;
-use raft_core_types::error::CommandError;
-use raft_core_types::id::SessionId;
-use raft_core_types::key::IdempotencyKey;
-use raft_core_types::request::{KeyedAnswer, KeyedRequest};
+use raft_core_wire::answer::Answer;
+use raft_core_wire::command::Command;
+use raft_core_wire::error::CommandError;
+use raft_core_wire::id::SessionId;
+use raft_core_wire::key::IdempotencyKey;
+use raft_core_wire::request::{KeyedAnswer, KeyedRequest};
+use raft_core_wire::rpc::packer::Packer;
+use raft_core_wire::rpc::session::propose_once;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -22,7 +22,7 @@ use crate::form::Form;
 /// Cheap to clone; clones share connections.
 ///
 /// `C` and `R` must be the members' own types, or types with the same encoding
-/// ([`codec`](raft_core_types::codec)). A command that the members would read wrong, or whose reply
+/// ([`codec`](raft_core_wire::codec)). A command that the members would read wrong, or whose reply
 /// this client would, fails with [`CommandError::Schema`] and is not sent.
 pub struct TypedClient<C, R> {
     client: Client,

@@ -20,7 +20,7 @@ use raft_core::query::QueryTypes;
 use raft_core::state_machine::{
     Declaration, Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_base::disk::{Disk as _, RealDisk};
 use redb::{
     Database, DatabaseError, ReadTransaction, ReadableDatabase as _, ReadableTable as _,
     StorageError, TableDefinition, WriteTransaction,

@@ -5,7 +5,7 @@ use std::io::{Write, sink};
 use raft_core::command::codec;
 #[cfg(feature = "tables")]
 use raft_core_redb::inspection::RawTable;
-use raft_core_types::schema::StoredForm;
+use raft_core_wire::schema::StoredForm;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

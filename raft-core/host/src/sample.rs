@@ -6,7 +6,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use raft_core_metrics::Page;
+use raft_core_base::metrics::Page;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use raft_core::metric::TaskErrors;
-use raft_core_disk::{Disk as _, RealDisk, replace, text};
+use raft_core_base::disk::{Disk as _, RealDisk, replace, text};
 use sha2::{Digest as _, Sha256};
 use tokio::task::spawn_blocking;
 
@@ -96,7 +96,8 @@ impl Tokens {
 
     /// Returns whether the file has this text where a hash belongs. Both have 64 hex digits.
     pub(crate) fn lists_as_hash(&self, token: &str) -> bool {
-        raft_core_input::fingerprint(token).is_some_and(|hash| self.with_hash(&hash).is_some())
+        raft_core_base::input::fingerprint(token)
+            .is_some_and(|hash| self.with_hash(&hash).is_some())
     }
 
     /// Returns what the token of an earlier request grants now.
@@ -249,7 +250,7 @@ fn parse(line: &str, known: &[&str]) -> anyhow::Result<Caller> {
     if let Some(other) = scopes.iter().find(|scope| !known.contains(scope)) {
         bail!("unknown token scope `{other}`; use one of {}", known.join(", "));
     }
-    let hash = raft_core_input::fingerprint(digits)
+    let hash = raft_core_base::input::fingerprint(digits)
         .context("the line must end with the token's hash, as `token add` writes it")?;
     Ok(Caller(Grant { name: (*name).into(), scopes: scopes.join(","), hash }.into()))
 }

@@ -4,7 +4,7 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::time::Duration;
 
-use raft_core_disk::descriptors::{is_exhausted, make_room_for_caller, restore};
+use raft_core_base::disk::descriptors::{is_exhausted, make_room_for_caller, restore};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpStream;
 use tokio::time::sleep;

@@ -14,8 +14,8 @@ use std::{fs, io};
 
 use chrono::Datelike as _;
 use raft_core::Tls;
-use raft_core_disk::{Disk as _, RealDisk, text};
-use raft_core_rpc::tls::CallerTls;
+use raft_core_base::disk::{Disk as _, RealDisk, text};
+use raft_core_wire::rpc::tls::CallerTls;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType, SigningKey as _,
@@ -394,7 +394,7 @@ fn contains(certificate: &[u8], part: &[u8]) -> bool {
 }
 
 fn remove(path: &Path) -> Result<(), CertificateError> {
-    raft_core_disk::remove(&RealDisk, path).map_err(at(path))
+    raft_core_base::disk::remove(&RealDisk, path).map_err(at(path))
 }
 
 fn at(path: &Path) -> impl Fn(io::Error) -> CertificateError {

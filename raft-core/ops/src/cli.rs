@@ -8,5 +8,5 @@ pub mod signals;
 pub mod variables;
 
 pub fn duration(text: &str) -> Result<std::time::Duration, &'static str> {
-    raft_core_input::duration(text).ok_or("expected a time such as 250ms, 15s, 10min or 2d")
+    raft_core_base::input::duration(text).ok_or("expected a time such as 250ms, 15s, 10min or 2d")
 }

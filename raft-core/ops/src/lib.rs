@@ -1,5 +1,5 @@
 //! What it takes to operate a raft-core service. `raft-core-host` and Telegraph's manager are both
-//! built from these parts, which need Unix. **They are no stable API**: use `raft-core-host`.
+//! built from these parts, which need Unix. **This crate is internal**: use `raft-core-host`.
 //!
 //! `life.rs` starts, runs and stops a node, and `tasks.rs` watches its background tasks.
 //!

@@ -19,7 +19,7 @@ use futures_util::FutureExt as _;
 use raft_core::error::{BootstrapError, StopReason};
 use raft_core::offline::error::OfflineError;
 use raft_core::{Config, Node, Tls};
-use raft_core_metrics::{Family, Page};
+use raft_core_base::metrics::{Family, Page};
 use rustls::ServerConfig;
 use telegraph_proto::admin::{Check, ManagerStatus};
 use tokio::net::UnixListener;

@@ -5,7 +5,7 @@ use raft_core::command::support::TypedSupport;
 use raft_core::error::MachineError;
 use raft_core::state_machine::Entry;
 use raft_core::{Context, Position};
-use raft_core_types::typed_reply::TypedReply;
+use raft_core_wire::typed_reply::TypedReply;
 
 use crate::binding::numbers_of;
 use crate::file::{File, View};

@@ -10,7 +10,7 @@ use std::sync::Weak;
 use raft_core::command::codec;
 use raft_core::command::schema::Checksum;
 use raft_core::error::MachineError;
-use raft_core_types::schema::StoredForm;
+use raft_core_wire::schema::StoredForm;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

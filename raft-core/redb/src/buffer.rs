@@ -15,7 +15,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 
 use raft_core::error::MachineError;
-use raft_core_disk::{Disk, DiskFile};
+use raft_core_base::disk::{Disk, DiskFile};
 use redb::{Database, Durability, ReadTransaction, ReadableDatabase as _, WriteTransaction};
 
 use crate::layer::Layer;

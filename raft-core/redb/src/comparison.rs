@@ -26,7 +26,7 @@ const PLAIN: [&str; 9] = [
     "core::time::Duration",
     "core::num::nonzero::NonZero",
     "bytes::bytes::Bytes",
-    "raft_core_types::position::Position",
+    "raft_core_wire::position::Position",
     "uuid::Uuid",
 ];
 

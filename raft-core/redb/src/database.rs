@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core_disk::{Disk, DiskFile, RealDisk, read_full};
+use raft_core_base::disk::{Disk, DiskFile, RealDisk, read_full};
 use redb::{Database, DatabaseError, StorageBackend, StorageError};
 
 /// Size of one read ahead. Larger ones are no faster.

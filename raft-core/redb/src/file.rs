@@ -12,7 +12,7 @@ use raft_core::Position;
 use raft_core::command::schema::Schema;
 use raft_core::error::MachineError;
 use raft_core::state_machine::Records;
-use raft_core_disk::Disk;
+use raft_core_base::disk::Disk;
 use redb::{
     Database, Durability, ReadTransaction, ReadableDatabase as _, ReadableTableMetadata as _,
     Savepoint, TableHandle as _, WriteTransaction,

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use raft_core::error::MachineError;
-use raft_core_types::schema::StoredForm;
+use raft_core_wire::schema::StoredForm;
 
 use crate::binding::row_types;
 use crate::file::File;

@@ -188,7 +188,7 @@ mod tests {
     use std::collections::BTreeMap;
     use std::ops::RangeBounds as _;
 
-    use raft_core_disk::sim::Random;
+    use raft_core_base::disk::sim::Random;
 
     use super::*;
 

@@ -23,7 +23,7 @@ use raft_core::query::QueryTypes;
 use raft_core::state_machine::{
     Declaration, Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
-use raft_core_disk::{Disk, RealDisk, remove_unsynced};
+use raft_core_base::disk::{Disk, RealDisk, remove_unsynced};
 
 use crate::batch::Batch;
 use crate::binding::{numbers_of, row_types};

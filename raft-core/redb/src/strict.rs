@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use raft_core::error::MachineError;
-use raft_core_disk::Disk;
+use raft_core_base::disk::Disk;
 
 use crate::binding::RowType;
 use crate::file::View;

@@ -9,8 +9,8 @@ use std::ops::{Bound, RangeBounds};
 use raft_core::command::codec;
 use raft_core::command::schema::Checksum;
 use raft_core::error::MachineError;
-use raft_core_types::flaws::flaws_of;
-use raft_core_types::schema::StoredForm;
+use raft_core_wire::flaws::flaws_of;
+use raft_core_wire::schema::StoredForm;
 use serde::de::{DeserializeOwned, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

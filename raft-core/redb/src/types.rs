@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use raft_core::command::codec;
 use raft_core::command::schema::{Schema, Subject, Types};
 use raft_core::error::MachineError;
-use raft_core_types::flaws::flaws_of;
+use raft_core_wire::flaws::flaws_of;
 
 use crate::access::Access;
 use crate::binding::{bind, misfit, numbers_of, row_types};

@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use tokio::time::Instant;
 
 use crate::consensus::apply::BATCH_ENTRIES;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use openraft::errors::Fatal;
 use openraft::raft::TransferLeaderRequest;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::consensus::Engine;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use openraft::entry::RaftEntry as _;
-use raft_core_disk::Disk;
+use raft_core_base::disk::Disk;
 use telegraph_proto::raft as proto;
 
 use crate::consensus::apply::batch::DecidedBatch;

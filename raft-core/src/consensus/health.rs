@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 use crate::consensus::Engine;
 use crate::consensus::apply::kept_store::KeptStore;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until};
 

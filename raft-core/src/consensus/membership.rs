@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use openraft::errors::{InitializeError, RaftError};
-use raft_core_types::member::{Member, NodeId};
-use raft_core_types::position::Position;
+use raft_core_wire::member::{Member, NodeId};
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 use tokio::sync::watch;
 use tokio::time::Instant;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 /// Result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]

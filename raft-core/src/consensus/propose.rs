@@ -2,11 +2,11 @@
 
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::raft::ClientWriteResult;
-use raft_core_rpc::reply::Outcome;
-use raft_core_types::applied::Applied;
-use raft_core_types::error::ProposeError;
-use raft_core_types::member::NodeId;
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::applied::Applied;
+use raft_core_wire::error::ProposeError;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::rpc::reply::Outcome;
+use raft_core_wire::stop_reason::StopReason;
 use telegraph_proto::raft as proto;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;

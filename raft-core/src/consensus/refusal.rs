@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 
 /// Reason why this node did not perform an operation that only a leader can perform. No entry was
 /// proposed.

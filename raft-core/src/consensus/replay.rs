@@ -12,8 +12,8 @@ use futures_util::stream;
 use openraft::RaftLogReader as _;
 use openraft::storage::RaftStateMachine as _;
 use prost::Message as _;
-use raft_core_log::LogStore;
-use raft_core_types::position::Position;
+use raft_core_base::log::LogStore;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 
 use crate::consensus::apply::Applier;

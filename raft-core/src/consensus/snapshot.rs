@@ -5,7 +5,7 @@ pub(crate) mod compaction;
 pub(crate) mod receive;
 
 use futures_util::Stream;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft as proto;
 use tonic::Status as Refusal;
 

@@ -16,8 +16,8 @@ use openraft::errors::Fatal;
 use openraft::metrics::{RaftDataMetrics, RaftMetrics, RaftServerMetrics};
 use openraft::type_config::alias::{InstantOf, WatchReceiverOf};
 use openraft::{Instant as _, ServerState};
-use raft_core_types::member::{Member, NodeId};
-use raft_core_types::position::Position;
+use raft_core_wire::member::{Member, NodeId};
+use raft_core_wire::position::Position;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -10,9 +10,9 @@ use openraft::StorageError;
 use openraft::entry::RaftEntry as _;
 use openraft::storage::RaftLogStorage as _;
 use openraft::testing::log::{StoreBuilder, Suite};
-use raft_core_disk::RealDisk;
-use raft_core_log::{LogPosition, LogStore, MemoryLog, Record, Wal, WalConfig};
-use raft_core_types::position::Position;
+use raft_core_base::disk::RealDisk;
+use raft_core_base::log::{LogPosition, LogStore, MemoryLog, Record, Wal, WalConfig};
+use raft_core_wire::position::Position;
 use tempfile::TempDir;
 
 use crate::consensus::apply::Applier;

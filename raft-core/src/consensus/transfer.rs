@@ -6,7 +6,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use tokio::time::Instant;
 
 use crate::consensus::Engine;

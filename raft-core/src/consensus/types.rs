@@ -13,8 +13,8 @@ use openraft::type_config::alias::{
     CommittedLeaderIdOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
 };
 use openraft::{OptionalSend, RaftTypeConfig};
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 
 use crate::consensus::outcome::ProposalOutcome;

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::{Bytes, BytesMut};
 use openraft::impls::leader_id_std;
 use prost::Message as _;
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 use thiserror::Error;
 
@@ -293,7 +293,7 @@ mod tests {
     use crate::consensus::types::node_of;
     use crate::types::membership::MemberRecord;
     use openraft::entry::RaftEntry as _;
-    use raft_core_types::member::Member;
+    use raft_core_wire::member::Member;
 
     fn member(id: u64) -> Member {
         let (address, service_address) = (format!("host{id}:1"), "s".into());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft::join_refused::Reason;
 
 use crate::config::MEMBERS_MAX;
@@ -119,7 +119,7 @@ fn newest_read_by_all(members: &Members) -> Option<(NodeId, u32)> {
 mod tests {
     use super::*;
     use crate::formation::peer::tests;
-    use raft_core_types::member::Member;
+    use raft_core_wire::member::Member;
 
     const REPLACE_AFTER: Duration = Duration::from_secs(5);
 

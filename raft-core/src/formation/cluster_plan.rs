@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raft_core_types::member::{ClusterId, Member, NodeId};
+use raft_core_wire::member::{ClusterId, Member, NodeId};
 use sha2::{Digest, Sha256};
 
 use crate::config::MEMBERS_MAX;

@@ -8,7 +8,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft_core_types::member::ClusterId;
+use raft_core_wire::member::ClusterId;
 
 use crate::formation::cluster_plan::InitialMembers;
 use crate::formation::peer::Peer;

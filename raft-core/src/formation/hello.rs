@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
-use raft_core_types::member::{ClusterId, NodeId};
+use raft_core_wire::member::{ClusterId, NodeId};
 use telegraph_proto::raft as proto;
 use tonic::transport::Channel;
 

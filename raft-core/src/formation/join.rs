@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raft_core_types::member::{ClusterId, NodeId};
+use raft_core_wire::member::{ClusterId, NodeId};
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::join_reply::Result as Reply;
 

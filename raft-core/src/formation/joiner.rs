@@ -5,8 +5,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use raft_core_discovery::Discovery;
-use raft_core_types::member::ClusterId;
+use raft_core_net::discovery::Discovery;
+use raft_core_wire::member::ClusterId;
 use telegraph_proto::raft::join_reply;
 use tokio::sync::watch;
 use tokio::time::sleep;

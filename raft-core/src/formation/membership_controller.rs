@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_core_types::member::{ClusterId, NodeId};
+use raft_core_wire::member::{ClusterId, NodeId};
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::join_refused::Reason;
 use telegraph_proto::raft::join_reply::Result as Reply;

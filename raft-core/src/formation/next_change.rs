@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 
 use crate::formation::admission::namesakes;
 use crate::types::membership::{MemberRecord, Members};
@@ -105,7 +105,7 @@ pub(crate) fn former(members: &Members, learner: &MemberRecord) -> Option<NodeId
 #[cfg(test)]
 mod tests {
     use super::*;
-    use raft_core_types::member::Member;
+    use raft_core_wire::member::Member;
 
     const AIMS: DesiredMembership = DesiredMembership {
         expect: 3,

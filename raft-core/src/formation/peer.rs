@@ -1,6 +1,6 @@
 //! Node that may become a member, as it describes itself.
 
-use raft_core_types::member::Member;
+use raft_core_wire::member::Member;
 use telegraph_proto::raft as proto;
 
 use crate::types::membership::MemberRecord;
@@ -67,7 +67,7 @@ impl Peer {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use raft_core_types::member::NodeId;
+    use raft_core_wire::member::NodeId;
 
     use super::*;
 

@@ -29,7 +29,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use raft_core_types::member::{ClusterId, Member};
+use raft_core_wire::member::{ClusterId, Member};
 use thiserror::Error;
 
 use crate::error::StartError;
@@ -229,11 +229,11 @@ mod tests {
     use std::path::Path;
     use std::sync::Arc;
 
-    use raft_core_disk::sim::{Crash, SimDisk};
+    use raft_core_base::disk::sim::{Crash, SimDisk};
 
     use super::*;
     use crate::formation::peer::tests;
-    use raft_core_types::member::NodeId;
+    use raft_core_wire::member::NodeId;
 
     fn peer(id: NodeId, name: &str) -> Peer {
         let mut peer = tests::peer(id, name);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use tokio::time::Instant;
 
 use crate::formation::peer::Peer;

@@ -1,6 +1,6 @@
 //! Addresses at which a round looks for other nodes.
 
-use raft_core_discovery::{Candidate, Discovery, Source};
+use raft_core_net::discovery::{Candidate, Discovery, Source};
 
 /// Waits for the lookups that a round has left without an answer. Returns `true` if there were any.
 pub(super) async fn await_names(discovery: &Discovery) -> bool {

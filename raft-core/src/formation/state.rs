@@ -126,7 +126,7 @@ mod tests {
     use crate::formation::peer::tests;
     use crate::identity::text_file::DataFiles;
     use crate::runtime::random::SystemRandom;
-    use raft_core_types::member::NodeId;
+    use raft_core_wire::member::NodeId;
 
     fn peer(id: NodeId) -> Peer {
         tests::peer(id, &format!("n{id}"))

@@ -1,6 +1,6 @@
 //! Answers the network sweeps of other nodes, if configured.
 
-use raft_core_discovery::{DiscoveryError, DiscoveryReply, Responder};
+use raft_core_net::discovery::{DiscoveryError, DiscoveryReply, Responder};
 
 use crate::formation::state::FormationState;
 use crate::identity::Identity;

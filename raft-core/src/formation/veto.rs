@@ -1,7 +1,7 @@
 //! Vetoes against a new cluster. A node tells its own in each hello reply, so that the others give
 //! no promise either: a promise would keep them from joining a restored cluster.
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft::HelloReply;
 
 use crate::consensus::Engine;

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use raft_core_types::member::ClusterId;
+use raft_core_wire::member::ClusterId;
 
 use crate::identity::cluster_line::{NO_CLUSTER, cluster_line};
 use crate::identity::text_file::DataFiles;

@@ -1,6 +1,6 @@
 //! The line of the identity file that names the node's cluster.
 
-use raft_core_types::member::ClusterId;
+use raft_core_wire::member::ClusterId;
 
 use crate::identity::text_file::read_id;
 

@@ -13,7 +13,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use tokio::sync::watch;
 
 use crate::error::StartError;

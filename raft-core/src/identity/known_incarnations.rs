@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 
 use crate::error::{CallerRejected, StartError};
 use crate::identity::starts::{Start, StartHistory};

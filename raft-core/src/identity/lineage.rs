@@ -8,7 +8,7 @@
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use raft_core_types::member::ClusterId;
+use raft_core_wire::member::ClusterId;
 
 use crate::error::CallerRejected;
 use crate::identity::cluster_line::NO_CLUSTER;

@@ -1,6 +1,6 @@
 //! The file that describes the types of the stored data. Backups carry its text.
 
-use raft_core_types::schema::Schema;
+use raft_core_wire::schema::Schema;
 
 use crate::error::StartError;
 use crate::identity::text_file::DataFiles;

@@ -2,8 +2,8 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use bytes::Bytes;
-use raft_core_disk::sim::{Fault, SimDisk};
-use raft_core_types::member::Member;
+use raft_core_base::disk::sim::{Fault, SimDisk};
+use raft_core_wire::member::Member;
 
 use super::*;
 use crate::identity::adoption::adopt_cluster;

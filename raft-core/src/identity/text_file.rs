@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_core_disk::{Disk, exists, read, remove, replace, replace_unsynced};
+use raft_core_base::disk::{Disk, exists, read, remove, replace, replace_unsynced};
 
 use crate::error::StartError;
 use crate::runtime::ownership::{Ownership, OwnershipGuard};
@@ -37,7 +37,7 @@ impl DataFiles {
     /// Creates the handle for a directory on the machine's disk.
     #[cfg(test)]
     pub(crate) fn real(directory: &Path) -> DataFiles {
-        DataFiles::new(Arc::new(raft_core_disk::RealDisk), directory)
+        DataFiles::new(Arc::new(raft_core_base::disk::RealDisk), directory)
     }
 
     /// Returns the disk that holds the directory.
@@ -145,7 +145,7 @@ fn checksum_line(body: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use raft_core_disk::sim::{Crash, SimDisk};
+    use raft_core_base::disk::sim::{Crash, SimDisk};
 
     use super::*;
 

@@ -18,7 +18,7 @@ pub(crate) mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
-use raft_core_types::member::{ClusterId, Member, NodeId};
+use raft_core_wire::member::{ClusterId, Member, NodeId};
 use telegraph_proto::raft::Caller;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;

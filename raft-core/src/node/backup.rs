@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 use crate::error::{OperatorError, ReadError};
 use crate::node::Node;

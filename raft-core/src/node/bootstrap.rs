@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use raft_core_types::member::{Member, NodeId};
+use raft_core_wire::member::{Member, NodeId};
 
 use crate::consensus::Engine;
 use crate::formation::veto;

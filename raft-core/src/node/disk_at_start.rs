@@ -1,6 +1,6 @@
 //! Disk checks before a node starts: free space and write latency.
 
-use raft_core_disk::Disk;
+use raft_core_base::disk::Disk;
 
 use crate::config::Config;
 use crate::error::StartError;

@@ -3,8 +3,8 @@
 //! | dependency | default | alternative |
 //! |---|---|---|
 //! | [`Transport`], `transport.rs` | TCP | the in-memory network of `testing/network.rs` |
-//! | [`LogOpener`], `storage/log_opener.rs` | the write-ahead log | `raft_core_log::MemoryLog` |
-//! | [`Disk`], of `raft-core-disk` | std's files | `raft_core_disk::sim::SimDisk` |
+//! | [`LogOpener`], `storage/log_opener.rs` | the write-ahead log | `MemoryLog` |
+//! | [`Disk`] | std's files | `raft_core_base::disk::sim::SimDisk` |
 //! | [`WallClock`], `runtime/clock.rs` | the system's | one that is wrong, `testing/seeded.rs` |
 //! | [`RandomSource`], `runtime/random.rs` | the system's | a seeded one, `testing/seeded.rs` |
 //! | monotonic time | tokio's | tokio's, paused or simulated |
@@ -13,7 +13,7 @@
 //! A whole cluster repeats exactly if it also runs on one thread, in virtual time, and with seeded
 //! randomness of the operating system (`runtime/blocking.rs`, `testing/simulated.rs`): the program
 //! in `raft-core/sim` does that. It does not cover the files of the state machine and the cached
-//! addresses of `raft-core-discovery`, which are always on the machine's disk, and TLS, which takes
+//! addresses of discovery, which are always on the machine's disk, and TLS, which takes
 //! its randomness from its own library.
 
 #![cfg_attr(
@@ -23,7 +23,7 @@
 
 use std::sync::Arc;
 
-use raft_core_disk::{Disk, RealDisk};
+use raft_core_base::disk::{Disk, RealDisk};
 
 use crate::runtime::clock::{SystemClock, WallClock};
 use crate::runtime::random::{RandomSource, SystemRandom};

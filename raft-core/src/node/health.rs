@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_core_types::schema::Schema;
+use raft_core_wire::schema::Schema;
 
 use crate::node::Node;
 use crate::runtime::task_errors::TaskErrors;

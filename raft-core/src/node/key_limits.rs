@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft_core_rpc::propose::{Propose as _, deadline, wire_command};
-use raft_core_types::command::Command;
+use raft_core_wire::command::Command;
+use raft_core_wire::rpc::propose::{Propose as _, deadline, wire_command};
 use telegraph_proto::raft as proto;
 use tokio::time::Instant;
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft_core_rpc::propose::{Propose as _, deadline, wire_command};
-use raft_core_types::command::Command;
+use raft_core_wire::command::Command;
+use raft_core_wire::rpc::propose::{Propose as _, deadline, wire_command};
 use telegraph_proto::raft::Session;
 use tokio::time::Instant;
 

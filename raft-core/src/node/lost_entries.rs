@@ -4,8 +4,8 @@ use std::io;
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_log::LogStore;
-use raft_core_types::position::Position;
+use raft_core_base::log::LogStore;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft::Vote;
 use tokio::sync::oneshot;
 

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use raft_core_rpc::propose::deadline;
-use raft_core_types::member::{Member, NodeId};
-use raft_core_types::position::Position;
+use raft_core_wire::member::{Member, NodeId};
+use raft_core_wire::position::Position;
+use raft_core_wire::rpc::propose::deadline;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::config::Config;

@@ -22,8 +22,8 @@ mod status;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_log::LogStore;
-use raft_core_types::tls::Tls;
+use raft_core_base::log::LogStore;
+use raft_core_wire::tls::Tls;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft_core_rpc::propose::deadline;
-use raft_core_types::member::{Member, NodeId};
-use raft_core_types::position::Position;
+use raft_core_wire::member::{Member, NodeId};
+use raft_core_wire::position::Position;
+use raft_core_wire::rpc::propose::deadline;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 

@@ -1,6 +1,6 @@
 //! Calls of a node that finds its cluster itself: waiting for membership and releasing a promise.
 
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::stop_reason::StopReason;
 
 use crate::error::{BootstrapError, OperatorError};
 use crate::node::Node;

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::Stream;
-use raft_core_rpc::propose::{self, Patience, Propose, deadline, wire_command};
-use raft_core_types::applied::Applied;
-use raft_core_types::command::Command;
-use raft_core_types::error::ProposeError;
-use raft_core_types::id::SessionId;
-use raft_core_types::schema::Schema;
+use raft_core_wire::applied::Applied;
+use raft_core_wire::command::Command;
+use raft_core_wire::error::ProposeError;
+use raft_core_wire::id::SessionId;
+use raft_core_wire::rpc::propose::{self, Patience, Propose, deadline, wire_command};
+use raft_core_wire::schema::Schema;
 use telegraph_proto::raft as proto;
 use tokio::time::Instant;
 

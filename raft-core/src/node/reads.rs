@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft_core_rpc::propose::deadline;
-use raft_core_types::answer::Answer;
-use raft_core_types::position::Position;
+use raft_core_wire::answer::Answer;
+use raft_core_wire::position::Position;
+use raft_core_wire::rpc::propose::deadline;
 use tokio::time::Instant;
 
 use crate::consensus::apply::machine::Machine;

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use raft_core_log::LogStore;
-use raft_core_types::stop_reason::StopReason;
-use raft_core_types::tls::Tls;
+use raft_core_base::log::LogStore;
+use raft_core_wire::stop_reason::StopReason;
+use raft_core_wire::tls::Tls;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::Span;

@@ -14,9 +14,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use raft_core_log::read_only::ReadOnlyLog;
-use raft_core_types::codec::REMEDY;
-use raft_core_types::schema::{Comparison, Schema, SchemaChange, Subject, Types, Unchecked};
+use raft_core_base::log::read_only::ReadOnlyLog;
+use raft_core_wire::codec::REMEDY;
+use raft_core_wire::schema::{Comparison, Schema, SchemaChange, Subject, Types, Unchecked};
 use telegraph_proto::raft::Command;
 use telegraph_proto::raft::entry::Payload;
 

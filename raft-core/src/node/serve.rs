@@ -2,8 +2,8 @@
 
 use std::io;
 
-use raft_core_rpc::keepalive::{Keepalive, PING_TIMEOUT};
-use raft_core_rpc::query;
+use raft_core_wire::rpc::keepalive::{Keepalive, PING_TIMEOUT};
+use raft_core_wire::rpc::query;
 use telegraph_proto::raft::query_service_server::QueryServiceServer;
 use telegraph_proto::raft::raft_service_server::RaftServiceServer;
 use tokio::sync::mpsc;

@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
-use raft_core_types::applied::Applied;
-use raft_core_types::command::Command;
-use raft_core_types::error::ProposeError;
-use raft_core_types::id::SessionId;
-use raft_core_types::key::IdempotencyKey;
-use raft_core_types::position::Position;
-use raft_core_types::request::KeyedRequest;
+use raft_core_wire::applied::Applied;
+use raft_core_wire::command::Command;
+use raft_core_wire::error::ProposeError;
+use raft_core_wire::id::SessionId;
+use raft_core_wire::key::IdempotencyKey;
+use raft_core_wire::position::Position;
+use raft_core_wire::request::KeyedRequest;
 
 use crate::node::Node;
 use crate::types::read_level::ReadLevel;
 
 /// A client session on a member.
-pub type Session = raft_core_rpc::session::Session<Node>;
+pub type Session = raft_core_wire::rpc::session::Session<Node>;
 
 impl Node {
     /// Opens a new session. Fails like [`Node::propose`]. After an error, a session may still have
@@ -80,7 +80,7 @@ impl Node {
     ) -> Result<Applied, ProposeError> {
         let command = command.into();
         let request = KeyedRequest::of_command(key.into(), &command, self.schema());
-        raft_core_rpc::session::propose_once(self, request, command, timeout).await
+        raft_core_wire::rpc::session::propose_once(self, request, command, timeout).await
     }
 
     /// Works like [`propose_once`](Node::propose_once), but compares the requests instead of the
@@ -103,7 +103,7 @@ impl Node {
         command: impl Into<Command>,
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
-        raft_core_rpc::session::propose_request(self, request, command.into(), timeout).await
+        raft_core_wire::rpc::session::propose_request(self, request, command.into(), timeout).await
     }
 
     /// For the host, which compares the commands before it refuses a request with another hash.
@@ -114,7 +114,7 @@ impl Node {
         command: Command,
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
-        raft_core_rpc::session::try_propose_hashed(self, request, command, timeout).await
+        raft_core_wire::rpc::session::try_propose_hashed(self, request, command, timeout).await
     }
 
     /// Returns the position at which the command of a key was applied, right after its repetition
@@ -140,6 +140,6 @@ impl Node {
     ) -> Result<Applied, ProposeError> {
         let command = command.into();
         let request = KeyedRequest::of_command(key.into(), &command, self.schema());
-        raft_core_rpc::session::try_propose_once(self, request, command, timeout).await
+        raft_core_wire::rpc::session::try_propose_once(self, request, command, timeout).await
     }
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use raft_core_log::LogStore;
-use raft_core_types::stop_reason::StopReason;
+use raft_core_base::log::LogStore;
+use raft_core_wire::stop_reason::StopReason;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;

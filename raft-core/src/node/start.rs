@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use raft_core_net::descriptors;
-use raft_core_types::position::Position;
-use raft_core_types::schema::Types;
+use raft_core_wire::position::Position;
+use raft_core_wire::schema::Types;
 use tokio::sync::{mpsc, watch};
 use tonic::service::Routes;
 use tracing::{Instrument as _, Span};

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::stop_reason::StopReason;
 use tokio::time::timeout;
 
 use crate::node::Node;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft_core_disk::RealDisk;
-use raft_core_log::LogStore;
-use raft_core_rpc::tls::MemberTls;
-use raft_core_types::member::ClusterId;
-use raft_core_types::schema::Types;
+use raft_core_base::disk::RealDisk;
+use raft_core_base::log::LogStore;
+use raft_core_wire::member::ClusterId;
+use raft_core_wire::rpc::tls::MemberTls;
+use raft_core_wire::schema::Types;
 use tokio::sync::watch;
 
 use crate::config::Config;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use raft_core_rpc::propose::{Propose as _, RETRY_PAUSE, deadline};
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
+use raft_core_wire::rpc::propose::{Propose as _, RETRY_PAUSE, deadline};
 use tokio::time::{Instant, sleep};
 
 use crate::error::StrictModeError;

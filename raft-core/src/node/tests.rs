@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use raft_core_types::error::ProposeError;
+use raft_core_wire::error::ProposeError;
 
 use super::*;
 use crate::error::ReadError;

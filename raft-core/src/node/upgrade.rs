@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_core_rpc::propose::{Propose as _, deadline};
+use raft_core_wire::rpc::propose::{Propose as _, deadline};
 use tokio::time::Instant;
 
 use crate::node::Node;

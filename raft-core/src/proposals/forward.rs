@@ -6,11 +6,11 @@
 
 use std::sync::Arc;
 
-use raft_core_rpc::propose::{Patience, RETRY_PAUSE, complete};
-use raft_core_rpc::reply::{CallResult, Outcome};
-use raft_core_types::error::ProposeError;
-use raft_core_types::member::NodeId;
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::error::ProposeError;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::rpc::propose::{Patience, RETRY_PAUSE, complete};
+use raft_core_wire::rpc::reply::{CallResult, Outcome};
+use raft_core_wire::stop_reason::StopReason;
 use telegraph_proto::raft as proto;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};

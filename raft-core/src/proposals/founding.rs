@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft_core_rpc::propose::wire_command;
-use raft_core_types::command::Command;
+use raft_core_wire::command::Command;
+use raft_core_wire::rpc::propose::wire_command;
 use telegraph_proto::raft as proto;
 use tokio::sync::Mutex;
 use tokio::time::timeout;

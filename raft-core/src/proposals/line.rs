@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft_core_types::error::ProposeError;
+use raft_core_wire::error::ProposeError;
 use telegraph_proto::raft::Command;
 use tokio::sync::oneshot;
 use tokio::time::Instant;

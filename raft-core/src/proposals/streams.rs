@@ -1,11 +1,11 @@
 //! Propose streams to leaders on other nodes. The outcome of commands on a stream that breaks is
-//! decided in `propose_stream.rs` of the crate `raft-core-rpc`.
+//! decided in `rpc/propose_stream.rs` of the crate `raft-core-wire`.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 
-use raft_core_rpc::propose_stream::ProposeStream;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::rpc::propose_stream::ProposeStream;
 
 use crate::membership::client::MemberClient;
 use crate::runtime::tasks::TaskSet;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use tokio::sync::{Notify, oneshot, watch};
 
 use crate::runtime::tasks::TaskSet;

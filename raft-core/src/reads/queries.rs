@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_rpc::query::{ANSWER_BYTES, MESSAGE_BYTES, QUERY_BYTES, WINDOW};
-use raft_core_types::answer::Answer;
-use raft_core_types::codec::with_nesting_levels;
-use raft_core_types::position::Position;
-use raft_core_types::schema::QueryTypes;
+use raft_core_wire::answer::Answer;
+use raft_core_wire::codec::with_nesting_levels;
+use raft_core_wire::position::Position;
+use raft_core_wire::rpc::query::{ANSWER_BYTES, MESSAGE_BYTES, QUERY_BYTES, WINDOW};
+use raft_core_wire::schema::QueryTypes;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::tagged_answer::Result as Outcome;
 use tokio::runtime::Handle;

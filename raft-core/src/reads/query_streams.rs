@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use raft_core_rpc::query::{MESSAGE_BYTES, WINDOW};
+use raft_core_wire::rpc::query::{MESSAGE_BYTES, WINDOW};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Maximum size of the large messages that wait for their clients, in bytes.

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::stream::{self, Stream};
-use raft_core_types::position::Position;
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::position::Position;
+use raft_core_wire::stop_reason::StopReason;
 use tokio::sync::watch;
 
 use crate::consensus::apply::follow::{FollowError, LogFollower};

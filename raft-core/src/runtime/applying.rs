@@ -7,7 +7,7 @@ use std::io::Write as _;
 use std::panic::{self, AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 use crate::runtime::tasks::panic_text;
 

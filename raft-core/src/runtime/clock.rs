@@ -34,6 +34,6 @@ impl WallClock for SystemClock {
     }
 
     fn time_suspended(&self) -> Duration {
-        raft_core_disk::time_suspended()
+        raft_core_base::disk::time_suspended()
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! It does not cover TLS, whose keys must never come from a test, openraft's election timeouts
 //! (`consensus/runtime.rs`), and the nonces of the write-ahead log, which belong to the disk
-//! (`raft_core_disk::Disk`).
+//! (`raft_core_base::disk::Disk`).
 
 #![cfg_attr(
     not(feature = "testing"),

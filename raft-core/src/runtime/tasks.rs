@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use raft_core_types::member::{ClusterId, NodeId};
+use raft_core_wire::member::{ClusterId, NodeId};
 use thiserror::Error;
 use tokio::runtime::{EnterGuard, Handle};
 use tokio::task::JoinHandle;

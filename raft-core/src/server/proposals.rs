@@ -7,11 +7,11 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use futures_util::stream::{self, Stream, StreamExt as _};
 use prost::Message as _;
-use raft_core_rpc::propose_stream::{MESSAGE_BYTES, MESSAGE_COMMANDS, WINDOW};
-use raft_core_rpc::reply::write_reply;
-use raft_core_types::error::ProposeError;
-use raft_core_types::member::NodeId;
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::error::ProposeError;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::rpc::propose_stream::{MESSAGE_BYTES, MESSAGE_COMMANDS, WINDOW};
+use raft_core_wire::rpc::reply::write_reply;
+use raft_core_wire::stop_reason::StopReason;
 use telegraph_proto::raft::{
     NotLeader, ProposeReply, ProposeStreamReply, ProposeStreamRequest, TaggedCommand, TaggedReply,
 };

@@ -8,7 +8,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{BoxStream, FuturesUnordered, StreamExt as _};
 use prost::Message;
-use raft_core_rpc::query::{QUERY_BYTES, WINDOW, places, read_level};
+use raft_core_wire::rpc::query::{QUERY_BYTES, WINDOW, places, read_level};
 use telegraph_proto::raft::query_service_server::QueryService;
 use telegraph_proto::raft::tagged_answer::Result as Outcome;
 use telegraph_proto::raft::{QueryReply, QueryRequest, TaggedAnswer, TaggedQuery};

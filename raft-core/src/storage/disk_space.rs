@@ -15,7 +15,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use raft_core_disk::Space;
+use raft_core_base::disk::Space;
 use tokio::sync::Notify;
 
 /// Maximum size of the reserve, in bytes; enough for thousands of votes and pointers.

@@ -10,7 +10,7 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use raft_core_disk::{Disk, remove_unsynced};
+use raft_core_base::disk::{Disk, remove_unsynced};
 
 /// Name of the test file in the data directory.
 const NAME: &str = "disk-check.tmp";
@@ -94,8 +94,8 @@ pub(crate) struct Advice {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use raft_core_disk::RealDisk;
-    use raft_core_disk::sim::{Fault, SimDisk};
+    use raft_core_base::disk::RealDisk;
+    use raft_core_base::disk::sim::{Fault, SimDisk};
 
     const MS: Duration = Duration::from_millis(1);
 

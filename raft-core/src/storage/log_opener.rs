@@ -9,8 +9,8 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core_disk::Disk;
-use raft_core_log::{LogStore, Recovery, Wal, WalConfig, WalError};
+use raft_core_base::disk::Disk;
+use raft_core_base::log::{LogStore, Recovery, Wal, WalConfig, WalError};
 
 use crate::config::{Config, ConfigError};
 use crate::error::StartError;
@@ -98,8 +98,8 @@ fn of_log(path: &Path, error: WalError) -> StartError {
 
 #[cfg(test)]
 mod tests {
-    use raft_core_disk::sim::SimDisk;
-    use raft_core_log::{LogPosition, Record};
+    use raft_core_base::disk::sim::SimDisk;
+    use raft_core_base::log::{LogPosition, Record};
 
     use super::*;
 

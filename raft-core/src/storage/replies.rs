@@ -27,8 +27,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 
-use raft_core_log::LogStore;
-use raft_core_types::position::Position;
+use raft_core_base::log::LogStore;
+use raft_core_wire::position::Position;
 
 use crate::identity::text_file::DataFiles;
 use crate::runtime::blocking::spawn_blocking;

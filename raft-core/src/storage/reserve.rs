@@ -7,7 +7,7 @@
 use std::io;
 use std::path::Path;
 
-use raft_core_disk::{Disk, remove};
+use raft_core_base::disk::{Disk, remove};
 
 /// File name in the data directory.
 const NAME: &str = "reserve";
@@ -76,7 +76,7 @@ fn fill(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use raft_core_disk::sim::SimDisk;
+    use raft_core_base::disk::sim::SimDisk;
 
     #[test]
     fn a_reserve_takes_room_until_it_is_given_up() {
@@ -106,7 +106,7 @@ mod tests {
     #[test]
     fn noise_cannot_be_compressed_to_nothing() {
         let dir = tempfile::tempdir().unwrap();
-        keep(&raft_core_disk::RealDisk, dir.path(), 100_000).unwrap();
+        keep(&raft_core_base::disk::RealDisk, dir.path(), 100_000).unwrap();
         let bytes = std::fs::read(dir.path().join(NAME)).unwrap();
         assert_eq!(bytes.len(), 100_000);
         let words: std::collections::BTreeSet<&[u8]> = bytes.chunks_exact(8).collect();

@@ -1,15 +1,15 @@
 //! Tests of the files that are replaced as a whole: identity, known members, snapshots.
 //!
 //! A simulated disk shows what any power loss leaves of them, and real files what an interrupted
-//! replacement does. `log/src/wal/tests/trace.rs` shows the system calls of a replacement.
+//! replacement does. `base/src/log/wal/tests/trace.rs` shows the system calls of a replacement.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
-use raft_core_disk::sim::{Fault, SimDisk};
-use raft_core_disk::{Disk, RealDisk};
-use raft_core_types::position::Position;
+use raft_core_base::disk::sim::{Fault, SimDisk};
+use raft_core_base::disk::{Disk, RealDisk};
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::SnapshotMeta;
 

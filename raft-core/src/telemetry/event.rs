@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raft_core_types::member::{ClusterId, Member, NodeId};
-use raft_core_types::position::Position;
+use raft_core_wire::member::{ClusterId, Member, NodeId};
+use raft_core_wire::position::Position;
 
 use crate::error::RejectionReason;
 use crate::types::status::Role;

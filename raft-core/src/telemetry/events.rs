@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use raft_core_rpc::certificate::in_words;
-use raft_core_types::member::{Member, NodeId};
+use raft_core_wire::member::{Member, NodeId};
+use raft_core_wire::rpc::certificate::in_words;
 use tokio::sync::broadcast;
 use tracing::{debug, error, info, warn};
 

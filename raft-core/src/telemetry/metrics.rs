@@ -16,10 +16,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_core_metrics::histogram::{ENTRIES, LONG, STEP};
-use raft_core_metrics::{Counter, CounterFamily, Gauge, Histogram, Page, SecondsGauge};
-use raft_core_types::error::ProposeError;
-use raft_core_types::member::NodeId;
+use raft_core_base::metrics::histogram::{ENTRIES, LONG, STEP};
+use raft_core_base::metrics::{Counter, CounterFamily, Gauge, Histogram, Page, SecondsGauge};
+use raft_core_wire::error::ProposeError;
+use raft_core_wire::member::NodeId;
 
 use crate::error::RejectionReason;
 use crate::telemetry::decisions;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
-use raft_core_disk::Space;
-use raft_core_types::position::Position;
+use raft_core_base::disk::Space;
+use raft_core_wire::position::Position;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -37,9 +37,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use raft_core_disk::sim::SimDisk;
-use raft_core_types::member::{Member, NodeId, cluster_id};
-use raft_core_types::stop_reason::StopReason;
+use raft_core_base::disk::sim::SimDisk;
+use raft_core_wire::member::{Member, NodeId, cluster_id};
+use raft_core_wire::stop_reason::StopReason;
 use tempfile::TempDir;
 
 use crate::config::Config;

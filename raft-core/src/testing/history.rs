@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 use crate::testing::history::anomaly::{Anomaly, Shown};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use raft_core_log::MemoryLog;
+use raft_core_base::log::MemoryLog;
 
 use crate::config::Config;
 use crate::error::StartError;

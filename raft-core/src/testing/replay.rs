@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use bytes::Bytes;
-use raft_core_types::command::Command;
-use raft_core_types::position::Position;
-use raft_core_types::schema::Checksum;
+use raft_core_wire::command::Command;
+use raft_core_wire::position::Position;
+use raft_core_wire::schema::Checksum;
 
 use crate::state_machine::{Entry, OnDiskStateMachine};
 use crate::typed::adapter::Adapter;

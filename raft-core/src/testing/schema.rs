@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::{fs, io};
 
-use raft_core_types::codec::REMEDY;
-use raft_core_types::schema::{Schema, Types};
+use raft_core_wire::codec::REMEDY;
+use raft_core_wire::schema::{Schema, Types};
 
 use crate::typed::protocol::types_of;
 use crate::typed::state_machine::StateMachine;

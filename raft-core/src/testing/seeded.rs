@@ -4,7 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use raft_core_disk::sim::Random;
+use raft_core_base::disk::sim::Random;
 use tokio::time::Instant;
 
 use crate::runtime::blocking::is_simulated;

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use raft_core_disk::Disk;
-use raft_core_log::Wal;
+use raft_core_base::disk::Disk;
+use raft_core_base::log::Wal;
 use tokio::sync::{oneshot, watch};
 use tokio::time::sleep;
 

@@ -24,8 +24,8 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use raft_core_disk::sim::Random;
-use raft_core_types::command::Command;
+use raft_core_base::disk::sim::Random;
+use raft_core_wire::command::Command;
 
 use crate::runtime::tasks::panic_text;
 use crate::state_machine::OnDiskStateMachine;

@@ -12,10 +12,10 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use hyper_util::rt::TokioIo;
-use raft_core_rpc::keepalive::{Keepalive, PING_TIMEOUT};
-use raft_core_rpc::receipts::{ReceiptCount, Receipts};
-use raft_core_rpc::tls::CallerTls;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::rpc::keepalive::{Keepalive, PING_TIMEOUT};
+use raft_core_wire::rpc::receipts::{ReceiptCount, Receipts};
+use raft_core_wire::rpc::tls::CallerTls;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, timeout};
 use tonic::transport::{Channel, Endpoint, Uri};

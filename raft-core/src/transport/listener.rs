@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_net::{Admission, Admitted, Counts, Full, Limits, Slot, accept_with, descriptors};
-use raft_core_rpc::keepalive::Keepalive;
-use raft_core_rpc::receipts::Receipts;
-use raft_core_rpc::tls::MemberTls;
+use raft_core_wire::rpc::keepalive::Keepalive;
+use raft_core_wire::rpc::receipts::Receipts;
+use raft_core_wire::rpc::tls::MemberTls;
 use rustls::{AlertDescription, CertificateError, Error as TlsError};
 use tokio::sync::mpsc;
 

@@ -9,10 +9,10 @@ use std::io::Read;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft_core_types::codec::Undecodable;
-use raft_core_types::position::Position;
-use raft_core_types::schema::QueryTypes;
-use raft_core_types::typed_reply::TypedReply;
+use raft_core_wire::codec::Undecodable;
+use raft_core_wire::position::Position;
+use raft_core_wire::schema::QueryTypes;
+use raft_core_wire::typed_reply::TypedReply;
 
 use crate::consensus::apply::recovery::applied_in;
 use crate::state_machine::{

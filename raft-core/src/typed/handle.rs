@@ -4,17 +4,17 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use raft_core_rpc::packer::Packer;
-use raft_core_rpc::session::propose_once;
-use raft_core_types::answer::Answer;
-use raft_core_types::applied::Applied;
-use raft_core_types::command::Command;
-use raft_core_types::error::{CommandError, ProposeError};
-use raft_core_types::id::SessionId;
-use raft_core_types::key::IdempotencyKey;
-use raft_core_types::position::Position;
-use raft_core_types::request::{KeyedAnswer, KeyedRequest};
-use raft_core_types::schema::Schema;
+use raft_core_wire::answer::Answer;
+use raft_core_wire::applied::Applied;
+use raft_core_wire::command::Command;
+use raft_core_wire::error::{CommandError, ProposeError};
+use raft_core_wire::id::SessionId;
+use raft_core_wire::key::IdempotencyKey;
+use raft_core_wire::position::Position;
+use raft_core_wire::request::{KeyedAnswer, KeyedRequest};
+use raft_core_wire::rpc::packer::Packer;
+use raft_core_wire::rpc::session::propose_once;
+use raft_core_wire::schema::Schema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -5,8 +5,8 @@ use std::io::{self, BufWriter, Read, Write};
 use std::panic::catch_unwind;
 use std::sync::Arc;
 
-use raft_core_types::codec::{self, Outline};
-use raft_core_types::schema::Checksum;
+use raft_core_wire::codec::{self, Outline};
+use raft_core_wire::schema::Checksum;
 
 use crate::state_machine::{MachineError, UnreadableImage};
 use crate::typed::state_machine::StateMachine;

@@ -3,8 +3,8 @@
 use std::io;
 use std::path::Path;
 
-use raft_core_types::member::ClusterId;
-use raft_core_types::position::Position;
+use raft_core_wire::member::ClusterId;
+use raft_core_wire::position::Position;
 
 use crate::consensus::apply::imported::capture;
 use crate::state_machine::OnDiskStateMachine;

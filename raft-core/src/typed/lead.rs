@@ -3,10 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use raft_core_types::answer::Answer;
-use raft_core_types::error::CommandError;
-use raft_core_types::position::Position;
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::answer::Answer;
+use raft_core_wire::error::CommandError;
+use raft_core_wire::position::Position;
+use raft_core_wire::stop_reason::StopReason;
 
 use crate::error::ReadError;
 #[cfg(doc)]

@@ -6,8 +6,8 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_types::answer::Answer;
-use raft_core_types::error::CommandError;
+use raft_core_wire::answer::Answer;
+use raft_core_wire::error::CommandError;
 
 use crate::node::leading::lead::Lead;
 use crate::typed::protocol::{Protocol, checked};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use raft_core_rpc::packer::Packer;
-use raft_core_types::answer::Answer;
-use raft_core_types::error::CommandError;
-use raft_core_types::id::SessionId;
-use raft_core_types::key::IdempotencyKey;
+use raft_core_wire::answer::Answer;
+use raft_core_wire::error::CommandError;
+use raft_core_wire::id::SessionId;
+use raft_core_wire::key::IdempotencyKey;
+use raft_core_wire::rpc::packer::Packer;
 use serde::Serialize;
 
 use crate::typed::TypedNode;

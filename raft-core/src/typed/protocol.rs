@@ -4,12 +4,12 @@ use std::error::Error;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use raft_core_types::codec::{self, Undecodable, Unencodable, Variants};
-use raft_core_types::command::Command;
-use raft_core_types::error::CommandError;
-use raft_core_types::flaws::flaws_of;
-use raft_core_types::schema::{Checksum, StoredForm, Types};
-use raft_core_types::typed_reply::TypedReply;
+use raft_core_wire::codec::{self, Undecodable, Unencodable, Variants};
+use raft_core_wire::command::Command;
+use raft_core_wire::error::CommandError;
+use raft_core_wire::flaws::flaws_of;
+use raft_core_wire::schema::{Checksum, StoredForm, Types};
+use raft_core_wire::typed_reply::TypedReply;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -1,8 +1,8 @@
 //! Queries that remote clients put to an in-memory state machine.
 
 use bytes::Bytes;
-use raft_core_types::codec::{self, Variants};
-use raft_core_types::schema::QueryTypes;
+use raft_core_wire::codec::{self, Variants};
+use raft_core_wire::schema::QueryTypes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -5,8 +5,8 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_types::answer::Answer;
-use raft_core_types::error::CommandError;
+use raft_core_wire::answer::Answer;
+use raft_core_wire::error::CommandError;
 
 use crate::node::Node;
 use crate::node::session::Session;

@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, TryLockError};
 
-use raft_core_types::answer::Answer;
-use raft_core_types::position::Position;
+use raft_core_wire::answer::Answer;
+use raft_core_wire::position::Position;
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 use tokio::time::Instant;
 

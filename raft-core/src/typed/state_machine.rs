@@ -1,7 +1,7 @@
 //! In-memory state machine, the simpler kind that an application can implement.
 
-use raft_core_types::codec::{self, Undecodable, Unencodable};
-use raft_core_types::position::Position;
+use raft_core_wire::codec::{self, Undecodable, Unencodable};
+use raft_core_wire::position::Position;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

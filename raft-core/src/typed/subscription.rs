@@ -3,8 +3,8 @@
 use std::fmt;
 
 use futures_util::stream::{self, Stream};
-use raft_core_types::position::Position;
-use raft_core_types::typed_reply::TypedReply;
+use raft_core_wire::position::Position;
+use raft_core_wire::typed_reply::TypedReply;
 
 use crate::error::SubscriptionError;
 use crate::reads::subscription::{Delivery, Subscription};

@@ -1,8 +1,8 @@
 //! Commands as delivered to subscribers.
 
 use bytes::Bytes;
-use raft_core_types::id::SessionId;
-use raft_core_types::position::Position;
+use raft_core_wire::id::SessionId;
+use raft_core_wire::position::Position;
 
 /// An applied command. A subscription without gaps delivers each applied command once, and no
 /// others.

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 
 use crate::types::name;
 

@@ -2,7 +2,7 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 
 /// A wake-up that has no effect, as [`Node::blocked_timers`](crate::Node::blocked_timers) returns
 /// it. All later timers wait behind it.

@@ -1,6 +1,6 @@
 //! The refusal of a build that would rewrite what was acknowledged, and the operator's override.
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use thiserror::Error;
 
 use crate::types::build_id::BuildId;

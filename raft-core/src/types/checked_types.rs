@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
 use bytes::Bytes;
-use raft_core_types::codec::Variants;
-use raft_core_types::member::NodeId;
-use raft_core_types::schema::{Schema, SchemaChange, Subject, Types};
+use raft_core_wire::codec::Variants;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::schema::{Schema, SchemaChange, Subject, Types};
 use tokio::sync::Notify;
 
 /// Types that have passed the check against the data directory.

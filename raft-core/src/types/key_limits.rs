@@ -1,6 +1,6 @@
 //! Failure to set the limits of idempotency keys.
 
-use raft_core_types::error::ProposeError;
+use raft_core_wire::error::ProposeError;
 use thiserror::Error;
 
 /// Error of [`Node::set_key_limits`](crate::Node::set_key_limits). The call can be repeated safely.

@@ -1,6 +1,6 @@
 //! The present log time, and the failure to move it.
 
-use raft_core_types::error::ProposeError;
+use raft_core_wire::error::ProposeError;
 use thiserror::Error;
 
 /// Largest gap between the wall clocks and log time that closes by itself, in milliseconds.

@@ -4,9 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft_core_types::member::{Member, NodeId};
-use raft_core_types::position::Position;
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::member::{Member, NodeId};
+use raft_core_wire::position::Position;
+use raft_core_wire::stop_reason::StopReason;
 use telegraph_proto::raft as proto;
 use thiserror::Error;
 

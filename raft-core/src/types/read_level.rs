@@ -1,3 +1,3 @@
 //! Consistency levels of reads, which remote clients use too.
 
-pub use raft_core_types::read_level::ReadLevel;
+pub use raft_core_wire::read_level::ReadLevel;

@@ -1,7 +1,7 @@
 //! Reasons for which one node refuses another.
 
-use raft_core_types::member::NodeId;
-use raft_core_types::schema::SchemaChange;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::schema::SchemaChange;
 use thiserror::Error;
 
 /// Reason why this node rejects a call, or the answer to a call, from another node.

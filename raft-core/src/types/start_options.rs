@@ -1,6 +1,6 @@
 //! Settings of a [`NodeBuilder`](crate::NodeBuilder) that the exhaustive `Config` cannot take.
 
-use raft_core_types::limits::NESTING_LEVELS;
+use raft_core_wire::limits::NESTING_LEVELS;
 
 use crate::types::changed_reply::AcceptedChanges;
 use crate::types::formation_veto::FormationVeto;

@@ -1,7 +1,7 @@
 //! Status of a node, as the node itself sees it.
 
-use raft_core_types::member::{ClusterId, Member, NodeId};
-use raft_core_types::position::Position;
+use raft_core_wire::member::{ClusterId, Member, NodeId};
+use raft_core_wire::position::Position;
 
 /// Role of a node in its cluster (Raft paper §5.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

@@ -1,7 +1,7 @@
 //! Failure to enable strict mode.
 
-use raft_core_types::error::ProposeError;
-use raft_core_types::member::NodeId;
+use raft_core_wire::error::ProposeError;
+use raft_core_wire::member::NodeId;
 use thiserror::Error;
 
 /// Error of [`Node::enable_strict_mode`](crate::Node::enable_strict_mode). The call can be repeated

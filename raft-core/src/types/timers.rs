@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use raft_core_types::command::Command;
+use raft_core_wire::command::Command;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A command that the leader is to propose at a time; see

@@ -6,10 +6,10 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
-use raft_core_types::answer::Answer;
-use raft_core_types::codec::Variants;
-use raft_core_types::schema::{Checksum, StoredForm};
-use raft_core_types::typed_reply::{TypedReply, is_void};
+use raft_core_wire::answer::Answer;
+use raft_core_wire::codec::Variants;
+use raft_core_wire::schema::{Checksum, StoredForm};
+use raft_core_wire::typed_reply::{TypedReply, is_void};
 
 use crate::types::blocked_timers::Blockage;
 

@@ -1,6 +1,6 @@
 //! The switch to the rules of 0.1.2.
 
-use raft_core_types::error::ProposeError;
+use raft_core_wire::error::ProposeError;
 use thiserror::Error;
 
 /// Number of the rules by which this release can apply entries (`Session.enables_rules`).

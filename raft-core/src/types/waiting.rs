@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raft_core_types::member::{ClusterId, Member};
+use raft_core_wire::member::{ClusterId, Member};
 
 /// Condition that a node without a cluster waits for ([`Event::Waiting`](crate::Event::Waiting)).
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use raft_core::Config;
 use raft_core::membership::NodeId;
 use raft_core::testing::{Cluster, LogKind, simulate_on_this_thread};
-use raft_core_disk::sim::Crash;
+use raft_core_base::disk::sim::Crash;
 use tokio::time::{Instant, sleep};
 
 use super::ledger::Ledgers;

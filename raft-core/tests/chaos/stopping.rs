@@ -7,7 +7,7 @@ use std::time::Duration;
 use raft_core::error::StopReason;
 use raft_core::testing::{Cluster, LogKind, simulate_on_this_thread};
 use raft_core::{Context, StateMachine};
-use raft_core_disk::sim::Fault;
+use raft_core_base::disk::sim::Fault;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 

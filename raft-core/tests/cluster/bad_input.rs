@@ -13,7 +13,7 @@ use prost::Message as _;
 use raft_core::error::StopReason;
 use raft_core::membership::{MemberRecord, NodeId, cluster_id};
 use raft_core::{Status as NodeStatus, Tls};
-use raft_core_rpc::tls::CallerTls;
+use raft_core_wire::rpc::tls::CallerTls;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::join_reply::Result as Joining;
 use telegraph_test_support::until;

@@ -128,7 +128,8 @@ async fn a_disk_that_fails_is_not_reported_by_the_engine_underneath() {
     member.propose(&2, cluster.timeout()).await.unwrap_err();
     member.node().stopped().await;
     let lines = lines.take();
-    let is_ours = |line: &str| line.contains(" raft_core::") || line.contains(" raft_core_log::");
+    let is_ours =
+        |line: &str| line.contains(" raft_core::") || line.contains(" raft_core_base::log::");
     let strays: Vec<_> = lines.iter().filter(|line| !is_ours(line)).collect();
     assert!(strays.is_empty(), "{strays:#?}");
     assert!(lines.iter().any(|line| line.contains("ERROR")), "{lines:#?}");

@@ -102,7 +102,7 @@ async fn a_data_directory_serves_one_node_at_a_time() {
     drop(first);
     // Dropping the last handle stops the node, but not immediately.
     let path = cluster.data_dir(1).join("lock");
-    let lock = || raft_core_disk::FileLock::new(fs::File::open(&path).unwrap()).unwrap();
+    let lock = || raft_core_base::disk::FileLock::new(fs::File::open(&path).unwrap()).unwrap();
     until("the end of the first node", async || lock().is_some()).await;
     cluster.start(1).await;
 }

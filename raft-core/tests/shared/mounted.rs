@@ -44,7 +44,9 @@ impl Room {
     }
 
     pub(crate) fn free_bytes(&self) -> u64 {
-        raft_core_disk::Disk::space(&raft_core_disk::RealDisk, &self.path).unwrap().free_bytes
+        raft_core_base::disk::Disk::space(&raft_core_base::disk::RealDisk, &self.path)
+            .unwrap()
+            .free_bytes
     }
 
     fn ballast(&self) -> PathBuf {

@@ -1,5 +1,5 @@
-//! Shared parts of the tests that run our programs as processes: those of this package, of
-//! `tests/slow` and of `tests/compatibility`.
+//! Shared parts of the tests that run our programs as processes: those of this package and of
+//! `tests/compatibility`.
 
 #![cfg(target_os = "linux")]
 #![allow(missing_docs, missing_debug_implementations, reason = "only tests use this library")]

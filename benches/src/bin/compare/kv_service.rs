@@ -16,7 +16,7 @@ use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use raft_core_client::query::{QueryClient, ReadLevel};
 use raft_core_client::{Answer, ClientConfig, CommandError, Packer, codec};
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use serde::{Deserialize, Serialize, Serializer};
 use telegraph_service::certs::SERVER_NAME;
 use tokio::net::TcpStream;

@@ -96,5 +96,5 @@ fn push_services(text: &str) -> Result<PushServices, String> {
 }
 
 fn address(text: &str) -> Result<SocketAddr, String> {
-    telegraph_input::socket_address(text, 8200).ok_or_else(|| t!("not-an-address"))
+    raft_core_base::input::socket_address(text, 8200).ok_or_else(|| t!("not-an-address"))
 }

@@ -77,7 +77,7 @@ pub(crate) struct ScreenSettings {
 }
 
 fn socket_address(text: &str) -> Result<SocketAddr, String> {
-    telegraph_input::socket_address(text, 0).ok_or_else(|| t!("not-an-address"))
+    raft_core_base::input::socket_address(text, 0).ok_or_else(|| t!("not-an-address"))
 }
 
 /// Parses an address that belongs to one machine. For any other text, returns the reason why it is

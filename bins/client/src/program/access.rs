@@ -144,7 +144,8 @@ pub(super) async fn locate(
 }
 
 pub(super) fn parse_name(text: &str) -> Result<Username, CommandError> {
-    Username::parse(telegraph_input::name(text)).map_err(|error| ClientError::Name(error).into())
+    Username::parse(raft_core_base::input::name(text))
+        .map_err(|error| ClientError::Name(error).into())
 }
 
 /// Adds advice to the error for a profile in use: `register` and `login` change the profile itself,

@@ -44,7 +44,7 @@ pub(super) fn describe_settings(
 
 /// Sets the proxy of this process. An error does not repeat the value, which may have a password.
 pub(super) fn choose_proxy(global: &Global) -> Result<(), CommandError> {
-    let is_on = |it: &&str| !it.is_empty() && !telegraph_input::is_word(it, "off");
+    let is_on = |it: &&str| !it.is_empty() && !raft_core_base::input::is_word(it, "off");
     let proxy = global.proxy.as_deref().filter(is_on).map(str::parse).transpose();
     proxy.map(Proxy::choose).map_err(|_| CommandError::usage(phrase!("error-proxy")))
 }
@@ -54,7 +54,7 @@ pub(super) fn options(global: &Global) -> Result<Options, CommandError> {
     let unfit = |error: TrustError| ClientError::Options(error.into());
     let trust = match (&global.ca, &global.ca_fingerprint) {
         (Some(path), None) => {
-            let pem = raft_core_disk::text::read_bytes(path).map_err(|why| {
+            let pem = raft_core_base::disk::text::read_bytes(path).map_err(|why| {
                 CommandError::usage(phrase!("error-ca", why, path = path.display()))
             })?;
             Some(Trust::of_file(path, pem).map_err(unfit)?)

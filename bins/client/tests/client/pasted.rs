@@ -38,8 +38,8 @@ fn each_value_is_found_in_each_form_unless_it_is_cut_short() {
     check(&number.digits(), &|it| number.matches(it));
     check(&number.emoji(), &|it| number.matches(it));
     check(&recovery, &|it| RecoveryCode::parse(it).is_ok_and(|it| it.to_string() == recovery));
-    check(&code, &|it| !is_link(it) && telegraph_input::invitation_code(it) == Some(code.clone()));
-    check(&["1f"; 32].join(":"), &|it| telegraph_input::fingerprint(it) == Some([0x1f; 32]));
+    check(&code, &|it| !is_link(it) && raft_core_base::input::hex_code(it) == Some(code.clone()));
+    check(&["1f"; 32].join(":"), &|it| raft_core_base::input::fingerprint(it) == Some([0x1f; 32]));
     assert!(!number.matches(&format!("mine {}, yours {}", "1".repeat(60), number.digits())));
     let other = SafetyNumber::new([keys[0].account_id(); 2]);
     let both = format!("{} {}", number.digits(), number.emoji());
@@ -53,7 +53,7 @@ fn each_value_is_found_in_each_form_unless_it_is_cut_short() {
     assert!(format!("> {link}\n{newer}").parse::<ContactLink>().is_err());
     assert_eq!(format!("> {link}\n{link}").parse(), Ok(link));
     assert!(is_link(&format!("telegraph:bob?cluster={code}&key={code}{code}")));
-    assert_eq!(telegraph_input::name("@\u{2068}bob\u{2069}"), "bob");
+    assert_eq!(raft_core_base::input::name("@\u{2068}bob\u{2069}"), "bob");
 }
 
 #[tokio::test(flavor = "multi_thread")]

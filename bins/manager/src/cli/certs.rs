@@ -96,7 +96,7 @@ pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
         CertsCommand::Fingerprint { file, ca } => {
             let path = file.or(ca).unwrap_or_default();
             let at = || path.display().to_string();
-            let pem = raft_core_disk::text::read_pem(&path).with_context(at)?;
+            let pem = raft_core_base::disk::text::read_pem(&path).with_context(at)?;
             print::line(&certs::fingerprint(&pem).with_context(at)?);
             Ok(ExitCode::SUCCESS)
         }

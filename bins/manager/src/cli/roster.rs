@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand, ValueEnum};
-use raft_core_disk::text;
+use raft_core_base::disk::text;
 use serde_json::json;
 use telegraph_proto::roster::{Roster, fingerprints};
 use telegraph_service::operator::roster;

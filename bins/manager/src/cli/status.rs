@@ -95,7 +95,7 @@ impl QueryArgs {
         }
         let missing = "name a manager: with --data-dir or --config, or with --manager and --ca";
         let ca = self.ca.as_ref().ok_or_else(|| anyhow::anyhow!(missing))?;
-        let pem = raft_core_disk::text::read_pem(ca)
+        let pem = raft_core_base::disk::text::read_pem(ca)
             .map_err(|error| anyhow::anyhow!("{}: {error}", ca.display()))?;
         Ok(Target::Network(Box::new(Probe::new(self.address(), &pem, self.timeout.0).await?)))
     }

@@ -75,7 +75,7 @@ pub(crate) fn recipients_in(path: &Path) -> Result<Vec<String>, SettingsError> {
 
 /// Reads a TOML file. An error names the line.
 pub(crate) fn read_toml<T: DeserializeOwned>(path: &Path) -> Result<T, SettingsError> {
-    let text = raft_core_disk::text::read(path)
+    let text = raft_core_base::disk::text::read(path)
         .map_err(|source| SettingsError::Read { path: path.into(), source })?;
     toml::from_str(&text)
         .map_err(|error| SettingsError::Toml { path: path.into(), why: error.to_string() })

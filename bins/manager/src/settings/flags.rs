@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use raft_core::membership::ClusterId;
-use raft_core_discovery::Sweep;
+use raft_core_net::discovery::Sweep;
 use raft_core_net::{OwnNetwork, OwnNetworkError};
 use raft_core_ops::cli::assembly::REST_PORT;
 use serde::{Deserialize, Deserializer};
@@ -24,7 +24,7 @@ impl FromStr for DurationFlag {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let wrong = || format!("{text:?} is not a time such as 250ms, 15s, 10min, 1h30m or 30d");
-        telegraph_input::duration(text).map(Self).ok_or_else(wrong)
+        raft_core_base::input::duration(text).map(Self).ok_or_else(wrong)
     }
 }
 
@@ -36,10 +36,10 @@ pub(crate) struct DiscoveryListen(pub(crate) Option<SocketAddr>);
 impl FromStr for DiscoveryListen {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        if telegraph_input::is_word(text, "off") {
+        if raft_core_base::input::is_word(text, "off") {
             return Ok(Self(None));
         }
-        let address = telegraph_input::socket_address(text, Sweep::DEFAULT_PORT)
+        let address = raft_core_base::input::socket_address(text, Sweep::DEFAULT_PORT)
             .ok_or_else(|| format!("{text:?} is neither IP:PORT nor `off`"))?;
         Ok(Self(Some(address)))
     }
@@ -74,7 +74,7 @@ impl FromStr for OwnNetworkFlag {
 
 /// Completes the address at which a manager serves clients. A wrong one fails when it is used.
 pub(crate) fn manager(text: &str) -> Result<String, Infallible> {
-    Ok(telegraph_input::address(text, REST_PORT))
+    Ok(raft_core_base::input::address(text, REST_PORT))
 }
 
 /// Reads one of a list of words from the file, in any case.

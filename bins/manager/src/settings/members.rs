@@ -28,7 +28,7 @@ impl FromStr for MemberFlag {
                 matches!(parts, Some((host, Ok(1_u16..))) if !host.is_empty())
                     && !text.contains('/')
             };
-            let forms = [part.trim().to_owned(), telegraph_input::address(part, port)];
+            let forms = [part.trim().to_owned(), raft_core_base::input::address(part, port)];
             let whole = forms.into_iter().find(|form| is_whole(form));
             whole.ok_or_else(|| wrong(&format!("names {part:?}, which is not host:port")))
         };

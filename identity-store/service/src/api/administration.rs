@@ -43,7 +43,7 @@ impl Api {
     /// Returns the account with a username or an account id. No name is as long as an id.
     pub(crate) async fn find_account(&self, name_or_id: &str) -> Result<Account, ApiError> {
         self.barrier().await?;
-        let name_or_id = telegraph_input::name(name_or_id);
+        let name_or_id = raft_core_base::input::name(name_or_id);
         match name_or_id.parse() {
             Ok(account_id) => self.look_up_id(&account_id),
             Err(_) => self.look_up(&name_or_id.parse()?),
@@ -69,6 +69,6 @@ impl Api {
 
 /// Returns the hash under which an invitation is stored, however its code was typed.
 pub(crate) fn invitation_hash(code: &str) -> [u8; 32] {
-    let found = telegraph_input::invitation_code(code);
+    let found = raft_core_base::input::hex_code(code);
     Sha256::digest(found.unwrap_or_else(|| code.trim().to_ascii_lowercase())).into()
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use identity_store::IdentityReader;
 use raft_core::{Node, ReadLevel};
-use raft_core_disk::{RealDisk, read, replace};
+use raft_core_base::disk::{RealDisk, read, replace};
 use telegraph_proto::key_log::{Checkpoint, Head, PAGE};
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinError, spawn_blocking};

@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use raft_core_base::input::Host;
 use raft_core_ops::backup::schedule::BackupSchedule;
 use raft_core_ops::cli::assembly::REST_PORT;
-use telegraph_input::Host;
 use telegraph_proto::invitation::MAX_ENTRIES;
 
 /// Length of the longest DNS name, in bytes.

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use raft_core_disk::{RealDisk, replace};
+use raft_core_base::disk::{RealDisk, replace};
 pub use telegraph_circuit::RelayKey;
 use telegraph_circuit::{DEFAULT_PORT, check_addresses};
 
@@ -24,7 +24,7 @@ impl Relays {
     pub fn new(mut addresses: Vec<String>, key: RelayKey) -> io::Result<Self> {
         let invalid = |why| io::Error::new(io::ErrorKind::InvalidInput, why);
         for address in &mut addresses {
-            *address = telegraph_input::address(address, DEFAULT_PORT).to_ascii_lowercase();
+            *address = raft_core_base::input::address(address, DEFAULT_PORT).to_ascii_lowercase();
             let checked = check_addresses(std::slice::from_ref(address));
             checked.map_err(|error| invalid(format!("{address:?}: {error}")))?;
         }

@@ -8,7 +8,7 @@ use axum::extract::{RawQuery, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use raft_core_metrics::{Family, Page};
+use raft_core_base::metrics::{Family, Page};
 use raft_core_ops::admin::status;
 use raft_core_ops::cli::output::check_line;
 use raft_core_ops::http::connection::{Connection, Purpose};

@@ -7,7 +7,7 @@ use std::fs::File;
 
 use axum::http::StatusCode;
 use futures_util::FutureExt as _;
-use raft_core_disk::descriptors::is_exhausted;
+use raft_core_base::disk::descriptors::is_exhausted;
 use rustix::fs::fstatvfs;
 use rustix::io::Errno;
 use telegraph_proto::diagnosis::with_causes;

@@ -9,7 +9,7 @@ use anyhow::{Result, bail, ensure};
 use raft_core::offline::backup::verify_backup;
 use raft_core::offline::contents::BackupContents;
 use raft_core::offline::identity::identity;
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_base::disk::{Disk as _, RealDisk};
 use raft_core_ops::backup::catalogue::Content;
 
 use crate::clock::unix_ms;

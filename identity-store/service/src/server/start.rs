@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use identity_store::{Command, IdentityReader, IdentityStore};
 use raft_core::{Node, NodeBuilder};
-use raft_core_discovery::{DiscoveryError, DiscoveryReply, Responder};
+use raft_core_net::discovery::{DiscoveryError, DiscoveryReply, Responder};
 use raft_core_net::listen;
 use raft_core_ops::backup::plan::{BackupPlan, WrongPlan};
 use raft_core_ops::life::start::Starting;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use identity_store::{IdentityReader, StoreError, ViewSize};
 use raft_core::Config;
 use raft_core::metric::TaskErrors;
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_base::disk::{Disk as _, RealDisk};
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;

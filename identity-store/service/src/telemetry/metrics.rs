@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_core_metrics::histogram::STEP;
-use raft_core_metrics::{Counter, CounterFamily, Gauge, Histogram, Page, SecondsGauge};
+use raft_core_base::metrics::histogram::STEP;
+use raft_core_base::metrics::{Counter, CounterFamily, Gauge, Histogram, Page, SecondsGauge};
 
 /// Request times by method, route and status. The table of routes bounds the number of rows.
 type Requests = BTreeMap<(&'static str, &'static str, u16), Histogram>;

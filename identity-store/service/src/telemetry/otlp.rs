@@ -21,7 +21,7 @@ use opentelemetry_proto::tonic::metrics::v1::{
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use raft_core::metric::TaskErrors;
-use raft_core_metrics::{Family, Kind, Series};
+use raft_core_base::metrics::{Family, Kind, Series};
 use tonic::transport::{Channel, Endpoint};
 use tracing::Subscriber;
 use tracing_subscriber::Layer;
@@ -187,7 +187,7 @@ fn unix_ns() -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use raft_core_metrics::Page;
+    use raft_core_base::metrics::Page;
 
     use super::*;
     use crate::telemetry::metrics::Metrics;

@@ -4,7 +4,7 @@ use std::fmt::{self, Write as _};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use raft_core_metrics::Counter;
+use raft_core_base::metrics::Counter;
 use tracing::callsite::Identifier;
 use tracing::field::Field;
 use tracing::{Event, Level, Subscriber};

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use peer_messaging::link::ContactLink;
 use peer_messaging::{Messenger, Restore};
-use raft_core_disk::{Disk as _, RealDisk, text};
+use raft_core_base::disk::{Disk as _, RealDisk, text};
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file::failed;
 use telegraph_sdk::password::Password;

@@ -74,7 +74,7 @@ macro_rules! entries {
                 $(
                     let mut $user = $user;
                     if let Some(name) = Option::<&mut String>::from(&mut $user) {
-                        *name = telegraph_input::name(name).to_owned();
+                        *name = raft_core_base::input::name(name).to_owned();
                     }
                 )?
                 $body

@@ -3,7 +3,7 @@
 use clap::Args;
 use peer_messaging::link::ContactLink;
 use peer_messaging::{Correspondent, MessengerError};
-use telegraph_input::pasted::Pasted;
+use raft_core_base::input::pasted::Pasted;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::client::invitation::ClusterLink;
@@ -62,7 +62,7 @@ pub fn is_link(text: &str) -> bool {
         .split("telegraph:")
         .skip(1)
         .any(|it| it.starts_with("invite/") || it.contains("key="));
-    let is_code = !has_scheme && telegraph_input::invitation_code(text).is_some();
+    let is_code = !has_scheme && raft_core_base::input::hex_code(text).is_some();
     !is_code && (text.contains(':') || text.trim().len() > LONGEST_NAME)
 }
 

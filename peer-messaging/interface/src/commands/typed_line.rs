@@ -73,7 +73,7 @@ impl<'a> TypedLine<'a> {
             ("quit" | "q", None, _) => Self::Quit,
             ("help" | "h" | "?", ..) => Self::Help,
             ("quit" | "q", ..) => Self::Invalid(t!("typed-alone", name)),
-            ("to", ..) => Self::SetRecipient(rest.map(telegraph_input::name)),
+            ("to", ..) => Self::SetRecipient(rest.map(raft_core_base::input::name)),
             ("timer", Some(rest), _) if let Some(timer) = parse_timer(rest) => Self::Perform(timer),
             ("read", Some(rest), _) if rest.starts_with('-') || rest.contains(' ') => {
                 Self::Invalid(t!("typed-read"))
@@ -109,7 +109,7 @@ fn parse_timer(arguments: &str) -> Option<Request> {
 /// Parses a command of `telegraph`.
 fn parse_request(name: &str, arguments: &str) -> Result<Request, String> {
     let commands =
-        help::translate(telegraph_input::any_case(grammar::requests()), Language::current());
+        help::translate(raft_core_base::input::any_case(grammar::requests()), Language::current());
     if commands.find_subcommand(name).is_none() {
         return Err(t!("typed-unknown", name));
     }

@@ -82,10 +82,10 @@ pub fn parse_date(text: &str) -> Result<u64, String> {
 
 /// Returns the seconds of a duration such as `90s` or `1w`, and 0 for `off`.
 pub fn parse_duration(text: &str) -> Result<u32, String> {
-    if telegraph_input::is_word(text, "off") {
+    if raft_core_base::input::is_word(text, "off") {
         return Ok(0);
     }
-    let time = telegraph_input::duration(text).filter(|time| time.subsec_nanos() == 0);
+    let time = raft_core_base::input::duration(text).filter(|time| time.subsec_nanos() == 0);
     time.and_then(|time| time.as_secs().try_into().ok()).ok_or_else(|| t!("not-a-duration"))
 }
 

@@ -5,7 +5,7 @@
 
 use std::fs;
 
-use raft_core_disk::RealDisk;
+use raft_core_base::disk::RealDisk;
 use telegraph_interface::text::language::{Phrase, phrase};
 use telegraph_proto::account::AccountId;
 use telegraph_sdk::local_file::failed;
@@ -88,6 +88,6 @@ impl Browsers {
 
     fn save_account(&self, id: &str) -> Result<()> {
         let file = self.folder.join(ACCOUNT_FILE);
-        Ok(raft_core_disk::replace(&RealDisk, &file, id.as_bytes()).map_err(failed(&file))?)
+        Ok(raft_core_base::disk::replace(&RealDisk, &file, id.as_bytes()).map_err(failed(&file))?)
     }
 }

@@ -107,6 +107,6 @@ impl Form {
     /// Returns the username, if it and the password are fit for a new account.
     fn check_new(&self) -> Result<Username, ClientError> {
         Password::new(&self.password.0)?.check_new()?;
-        Ok(telegraph_input::name(self.username.as_deref().unwrap_or_default()).parse()?)
+        Ok(raft_core_base::input::name(self.username.as_deref().unwrap_or_default()).parse()?)
     }
 }

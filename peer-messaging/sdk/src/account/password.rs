@@ -8,7 +8,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
-use raft_core_disk::text;
+use raft_core_base::disk::text;
 use zeroize::Zeroizing;
 
 /// Minimum number of bytes in a new password.

@@ -12,8 +12,8 @@ use std::net::IpAddr;
 use peer_messaging::MessengerError::{ForeignLink, LinkMismatch};
 use peer_messaging::conversation::ContactStanding;
 use peer_messaging::{ComposeError, Correspondent};
-use raft_core_discovery::Discovery;
-use telegraph_input::Host;
+use raft_core_base::input::Host;
+use raft_core_net::discovery::Discovery;
 use telegraph_proto::account::Username;
 use telegraph_proto::invitation::MAX_ENTRIES;
 use telegraph_proto::rest::Secret;
@@ -58,7 +58,7 @@ impl Client {
         let managers = self.addresses_for_others(addresses).await?;
         let fingerprints = self.managers().fingerprints().into_iter().take(MAX_ENTRIES);
         let fingerprints =
-            fingerprints.filter_map(|it| telegraph_input::fingerprint(&it)).collect();
+            fingerprints.filter_map(|it| raft_core_base::input::fingerprint(&it)).collect();
         let roster_version = self.managers().roster().map_or(0, |it| it.body().version);
         Ok(Invitation(ClusterLink {
             roster_version,
@@ -176,7 +176,8 @@ impl Client {
         let (settings, managers) = (&self.state().await.settings, self.managers());
         let given = settings.dns.iter().chain(&settings.managers).cloned();
         let all = given.chain(managers.published()).chain(managers.addresses());
-        let mut all = Vec::from_iter(all.map(|it| telegraph_input::address(&it, DEFAULT_PORT)));
+        let mut all =
+            Vec::from_iter(all.map(|it| raft_core_base::input::address(&it, DEFAULT_PORT)));
         let mut seen = HashSet::new();
         all.retain(|it| is_address(it) && seen.insert(it.to_lowercase()));
         // The new profile counts each address as a voter, and one manager may have several.
@@ -187,7 +188,8 @@ impl Client {
     /// Returns the addresses for a link: the given ones, or those that the operator has published,
     /// or else all known ones, those first that more people can reach.
     async fn addresses_for_others(&self, given: &[String]) -> Result<Vec<String>, OptionsError> {
-        let complete = |it: &String| telegraph_input::address(it, DEFAULT_PORT).to_lowercase();
+        let complete =
+            |it: &String| raft_core_base::input::address(it, DEFAULT_PORT).to_lowercase();
         let mut all: Vec<_> = given.iter().map(complete).collect();
         if let Some(wrong) = all.iter().find(|it| !is_address(it)) {
             let reason = format!("{wrong:?} is not HOST or HOST:PORT");
@@ -259,7 +261,7 @@ impl ClusterLink {
         mut options: Options,
     ) -> Result<Options, ClientError> {
         let listed = if options.managers.is_empty() { &self.managers } else { &options.managers };
-        let static_list = listed.iter().map(|it| telegraph_input::address(it, DEFAULT_PORT));
+        let static_list = listed.iter().map(|it| raft_core_base::input::address(it, DEFAULT_PORT));
         let find = Discovery { static_list: static_list.collect(), ..Discovery::default() };
         let managers = ManagerClient::new(trust.clone(), find, options.timeout, |_| {});
         let managers = managers.map_err(OptionsError::from)?;

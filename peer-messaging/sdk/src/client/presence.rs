@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use peer_messaging::{MessageQuota, Messenger, MessengerConfig, Store};
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use tokio::sync::Mutex;
 
 use crate::account::Account;

@@ -41,5 +41,5 @@ pub(super) fn registration(
 
 /// Returns an operator's code without what mail or chat has added to it.
 pub(super) fn bare_code(Secret(text): Secret) -> Secret {
-    Secret(telegraph_input::invitation_code(&text).unwrap_or_else(|| text.trim().into()))
+    Secret(raft_core_base::input::hex_code(&text).unwrap_or_else(|| text.trim().into()))
 }

@@ -23,7 +23,7 @@ use std::ops::ControlFlow::{self, Break};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use reqwest::Method;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

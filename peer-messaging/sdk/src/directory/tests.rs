@@ -95,7 +95,7 @@ fn a_manager_that_lags_behind_is_asked_again_and_is_no_disagreement() {
 
 fn directory() -> ManagerDirectory {
     let trust = crate::trust::Trust::Fingerprint([1; 32]);
-    let find = raft_core_discovery::Discovery::fixed(["127.0.0.1:1"]);
+    let find = raft_core_net::discovery::Discovery::fixed(["127.0.0.1:1"]);
     let directory = tempfile::tempdir().unwrap();
     let profile = Arc::new(Profile::open(directory.path()).unwrap());
     let managers = ManagerClient::new(trust, find, Duration::ZERO, |_| {}).unwrap();

@@ -94,8 +94,8 @@ impl Settings {
 
     #[doc(hidden)]
     pub fn parse(text: &[u8]) -> Result<Self, SettingsError> {
-        let text =
-            raft_core_disk::text::decode(text).map_err(|e| SettingsError::Syntax(e.to_string()))?;
+        let text = raft_core_base::disk::text::decode(text)
+            .map_err(|e| SettingsError::Syntax(e.to_string()))?;
         let file: File =
             toml::from_str(&text).map_err(|e| SettingsError::Syntax(e.message().to_owned()))?;
         if file.version != VERSION {

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use raft_core_base::input::pasted::Pasted;
 use sha2::{Digest, Sha256};
-use telegraph_input::pasted::Pasted;
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
 use crate::crypto::cipher::{self, Key};

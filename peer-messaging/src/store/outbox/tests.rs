@@ -5,7 +5,7 @@ mod index;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use raft_core_disk::sim::SimDisk;
+use raft_core_base::disk::sim::SimDisk;
 use telegraph_proto::account::DeviceId;
 use telegraph_proto::peer::ReadReceipt;
 

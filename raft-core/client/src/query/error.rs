@@ -1,6 +1,6 @@
 //! Errors of queries.
 
-use raft_core_types::codec::Unencodable;
+use raft_core_wire::codec::Unencodable;
 use thiserror::Error;
 
 /// Error of a query. A query changes nothing, so it is always safe to ask again.

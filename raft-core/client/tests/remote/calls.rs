@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
 use raft_core_client::{Applied, Client, ClientConfig, ConnectError, Position, ProposeError};
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use telegraph_proto::raft::proposal_refused::Reason;
 use tokio::net::TcpListener;
 use tonic::Code;

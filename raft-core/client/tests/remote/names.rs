@@ -7,7 +7,7 @@ use std::{env, fs, thread};
 use raft_core::Node;
 use raft_core::membership::Assembly;
 use raft_core_client::{Client, ClientConfig};
-use raft_core_discovery::{Discovery, DnsAlias};
+use raft_core_net::discovery::{Discovery, DnsAlias};
 use telegraph_test_support::{assert_one_passes, text, this_test_program, wrapped};
 
 use crate::real_member::Echo;

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use raft_core::membership::Member;
 use raft_core::{Context, Node, StateMachine};
 use raft_core_client::{Client, ClientConfig, TypedClient};
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use serde::{Deserialize, Serialize};
 
 const TIMEOUT: Duration = Duration::from_secs(120);

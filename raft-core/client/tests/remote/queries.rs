@@ -11,7 +11,7 @@ use raft_core::{Context, Node, NodeBuilder, Position, StateMachine, TypedNode};
 use raft_core_client::query::ReadLevel::{AtLeast, Linearizable, Stale};
 use raft_core_client::query::{QueryClient, QueryError, ReadLevel};
 use raft_core_client::{Client, ClientConfig, codec};
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use telegraph_proto::raft::query_service_client::QueryServiceClient;
@@ -133,7 +133,7 @@ impl Service {
 
 fn raw(query: &Query, level: ReadLevel) -> TaggedQuery {
     let payload = codec::encode(query).unwrap().into();
-    let level = raft_core_rpc::query::write_level(level);
+    let level = raft_core_wire::rpc::query::write_level(level);
     TaggedQuery { tag: 0, payload, deadline_ms: u64::MAX, wait_ms: u64::MAX, level }
 }
 

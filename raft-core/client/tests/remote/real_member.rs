@@ -15,7 +15,7 @@ use raft_core::state_machine::{
 use raft_core::{Config, Node, Tls};
 use raft_core_client::request::KeyedRequest;
 use raft_core_client::{Client, ClientConfig, ConnectError, ProposeError};
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use tokio::time::timeout;
 
 use crate::tls::credentials;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_client::{Client, ClientConfig, ConnectError, Tls};
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::crypto::aws_lc_rs::kx_group::{X25519, X25519MLKEM768};
 use rustls::crypto::{SupportedKxGroup, aws_lc_rs};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft_core::{Context, Node, StateMachine, TypedNode};
 use raft_core_client::{Client, ClientConfig, CommandError, ProposeError, TypedClient};
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use telegraph_test_support::free_address;

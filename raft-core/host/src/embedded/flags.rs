@@ -252,7 +252,8 @@ impl ClusterFlags {
 }
 
 pub(crate) fn duration(text: &str) -> Result<Duration, &'static str> {
-    let time = raft_core_input::duration(text).filter(|it| *it <= Duration::from_hours(366 * 24));
+    let time =
+        raft_core_base::input::duration(text).filter(|it| *it <= Duration::from_hours(366 * 24));
     time.ok_or("expected a time of up to a year, such as 250ms, 15s, 10min or 30d")
 }
 
@@ -261,6 +262,6 @@ pub(crate) fn count(text: &str) -> Result<usize, &'static str> {
 }
 
 pub(crate) fn address<const PORT: u16>(text: &str) -> Result<SocketAddr, &'static str> {
-    raft_core_input::socket_address(text, PORT)
+    raft_core_base::input::socket_address(text, PORT)
         .ok_or("expected an IP address, such as 0.0.0.0:8000")
 }

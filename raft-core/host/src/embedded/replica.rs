@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::{Config, Node};
-use raft_core_metrics::Page;
+use raft_core_base::metrics::Page;
 use raft_core_ops::admin::observations;
 use raft_core_ops::backup::plan::BackupPlan;
 use raft_core_ops::backup::request::noted_backup;

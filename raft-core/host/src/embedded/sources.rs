@@ -29,7 +29,7 @@ pub(crate) fn parse_with_file(
     let config = Arg::new("config").long("config").env(variable(&name, "config")).global(true);
     let help = "TOML file whose keys are the flags of `serve`. Variables and flags override it";
     let config = config.value_name("FILE").value_parser(value_parser!(PathBuf)).help(help);
-    let command = raft_core_input::any_case(command.arg(config));
+    let command = raft_core_base::input::any_case(command.arg(config));
     let line = || std::iter::once(OsString::from(&name)).chain(arguments.iter().cloned());
 
     let serve = command.find_subcommand("serve").into_iter().flat_map(Command::get_arguments);
@@ -123,7 +123,7 @@ fn lenient(flag: Arg) -> Arg {
 
 fn read(file: &Path, settings: &[Arg]) -> Result<Defaults, WrongSettings> {
     let wrong = |why: String| WrongSettings(format!("{}: {why}", file.display()));
-    let text = raft_core_disk::text::read(file).map_err(|error| wrong(error.to_string()))?;
+    let text = raft_core_base::disk::text::read(file).map_err(|error| wrong(error.to_string()))?;
     let table: toml::Table = toml::from_str(&text).map_err(|error| wrong(error.to_string()))?;
     let mut defaults = Defaults::new();
     for (key, value) in table {

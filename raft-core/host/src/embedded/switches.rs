@@ -152,5 +152,5 @@ pub(crate) fn add_if_free(mut command: Command, flags: Vec<Arg>) -> Command {
 }
 
 fn size(text: &str) -> Result<u64, &'static str> {
-    raft_core_input::bytes(text).ok_or("expected a size, such as 500MB or 2GiB")
+    raft_core_base::input::bytes(text).ok_or("expected a size, such as 500MB or 2GiB")
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::ArgMatches;
 use raft_core::{Position, ReadLevel};
-use raft_core_metrics::Page;
+use raft_core_base::metrics::Page;
 use raft_core_net::{Admission, Limits, descriptors};
 use raft_core_ops::http::listener::Slots;
 

@@ -7,8 +7,8 @@ use std::sync::{Mutex, PoisonError};
 use axum::extract::MatchedPath;
 use axum::http::{Method, StatusCode};
 use raft_core::Position;
-use raft_core_metrics::histogram::STEP;
-use raft_core_metrics::{CounterFamily, Histogram, Page};
+use raft_core_base::metrics::histogram::STEP;
+use raft_core_base::metrics::{CounterFamily, Histogram, Page};
 use tokio::time::Instant;
 use tracing::Level;
 

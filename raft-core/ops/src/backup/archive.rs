@@ -12,7 +12,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use raft_core::Node;
 use raft_core::command::support::program_checksum;
 use raft_core::membership::Role;
-use raft_core_disk::{Disk as _, RealDisk, Replacement};
+use raft_core_base::disk::{Disk as _, RealDisk, Replacement};
 use rustix::fs::statvfs;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep, timeout};

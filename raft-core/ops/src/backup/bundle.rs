@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use raft_core::offline::join::Moment;
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_base::disk::{Disk as _, RealDisk};
 use tempfile::NamedTempFile;
 use tokio::task::spawn_blocking;
 

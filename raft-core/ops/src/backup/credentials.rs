@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::{Certificate, ClientOptions};
-use raft_core_disk::text;
+use raft_core_base::disk::text;
 
 use crate::backup::ini;
 

@@ -123,7 +123,7 @@ impl Identity {
             open(file)?.take(IDENTITY_MAX_BYTES).read_to_end(&mut bytes)?;
 
             // age takes no spaces or notes around a key, which pasting often adds.
-            let text = raft_core_disk::text::decode(&bytes).context(EXPECTED_IDENTITY)?;
+            let text = raft_core_base::disk::text::decode(&bytes).context(EXPECTED_IDENTITY)?;
             let keys = text.split_whitespace().filter(|word| word.starts_with(PRIVATE_KEY));
             let keys = Vec::from_iter(keys).join("\n");
             check_keys(&keys).context(EXPECTED_IDENTITY)?;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use raft_core::offline::backup::{BackupSummary, verify_stream};
 use raft_core::offline::error::OfflineError;
-use raft_core_disk::{FileWriter, RealDisk, Replacement};
+use raft_core_base::disk::{FileWriter, RealDisk, Replacement};
 
 use crate::backup::encryption::Recipients;
 

@@ -77,7 +77,7 @@ pub(super) fn is_surplus(name: &str, oldest: &BackupName) -> bool {
         return position.parse().is_ok_and(|at: Position| at.index < oldest.last.index);
     }
 
-    let unfinished = format!(".{}", raft_core_disk::Replacement::EXTENSION);
+    let unfinished = format!(".{}", raft_core_base::disk::Replacement::EXTENSION);
     let piece = PieceName::parse(name.strip_suffix(&unfinished).unwrap_or(name));
     !file.contains('/') && piece.is_some_and(|it| it.last.index <= oldest.last.index)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join, join_all};
 use raft_core::{Node, NodeBuilder};
-use raft_core_metrics::Page;
+use raft_core_base::metrics::Page;
 use telegraph_proto::admin::{Check, ScheduledBackupReply};
 use tokio::time::sleep;
 use tonic::Status;

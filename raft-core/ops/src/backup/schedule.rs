@@ -11,7 +11,7 @@ use raft_core::error::ReadError;
 use raft_core::offline::backup::verify_backup;
 use raft_core::offline::pending::PendingBackup;
 use raft_core::{Node, Position};
-use raft_core_disk::{Disk as _, RealDisk, Replacement};
+use raft_core_base::disk::{Disk as _, RealDisk, Replacement};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use raft_core::Tls;
-use raft_core_rpc::tls::{CallerTls, MemberTls};
+use raft_core_wire::rpc::tls::{CallerTls, MemberTls};
 use tokio::fs::File;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use raft_core_disk::{RealDisk, Replacement, replace, text};
+use raft_core_base::disk::{RealDisk, Replacement, replace, text};
 
 /// Replaces or creates files in their order, durably. All are written before the first is replaced.
 /// If one then cannot be, such as a mount point, those that were replaced get their content back.

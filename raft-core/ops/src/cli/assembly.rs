@@ -4,8 +4,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::str::FromStr;
 
 use raft_core::membership::Assembly;
-use raft_core_discovery::{AddressRange, Discovery, DnsAlias, Sweep};
-use raft_core_input::Host;
+use raft_core_base::input::Host;
+use raft_core_net::discovery::{AddressRange, Discovery, DnsAlias, Sweep};
 use serde::Deserialize;
 
 /// Port for other nodes' calls, unless another one is given.

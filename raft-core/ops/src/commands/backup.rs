@@ -61,7 +61,7 @@ pub struct BackupArgs<T: Target> {
 
 /// Parses a number of bytes: `500k`, `20M`, `1G`.
 fn rate(text: &str) -> Result<u64, String> {
-    let bytes = raft_core_input::bytes(text).filter(|bytes| *bytes > 0);
+    let bytes = raft_core_base::input::bytes(text).filter(|bytes| *bytes > 0);
     bytes.ok_or_else(|| format!("{text:?} is not a size such as 500k, 20M or 1G"))
 }
 

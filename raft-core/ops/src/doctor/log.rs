@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use raft_core::offline::error::OfflineError;
 use raft_core::offline::log::verify_log;
-use raft_core_disk::ReadOnlyDisk;
-use raft_core_log::WalError;
-use raft_core_log::read_only::ReadOnlyLog;
+use raft_core_base::disk::ReadOnlyDisk;
+use raft_core_base::log::WalError;
+use raft_core_base::log::read_only::ReadOnlyLog;
 
 use crate::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 use crate::program::DAMAGED_DATA;

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use raft_core::Config;
 use raft_core::offline::preflight::{certificate_expiry, disk_speed};
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_base::disk::{Disk as _, RealDisk};
 use raft_core_net::descriptors;
 
 use crate::backup::location::backups_below;

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_base::disk::{Disk as _, RealDisk};
 use serde::Serialize;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;

@@ -10,7 +10,7 @@ use axum::body::Body;
 use raft_core::Config;
 use raft_core::error::StartError;
 use raft_core::offline::rejoin;
-use raft_core_disk::{Disk as _, FileLock, RealDisk};
+use raft_core_base::disk::{Disk as _, FileLock, RealDisk};
 use tokio::net::UnixListener;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::{CancellationToken, DropGuard};

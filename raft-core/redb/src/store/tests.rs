@@ -2,7 +2,7 @@
 
 use raft_core::command::codec;
 use raft_core::{Context, Position};
-use raft_core_disk::sim::{Crash, Fault, SimDisk};
+use raft_core_base::disk::sim::{Crash, Fault, SimDisk};
 use serde::{Deserialize, Serialize};
 
 use super::*;

@@ -102,7 +102,7 @@ async fn a_file_that_is_unusable_or_in_use_is_named_and_stays() {
 
 #[test]
 fn a_directory_that_the_store_creates_is_private() {
-    use raft_core_disk::{Disk as _, RealDisk};
+    use raft_core_base::disk::{Disk as _, RealDisk};
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("on another/disk");
     Store::<Bank>::new().directory(&path).records().unwrap();

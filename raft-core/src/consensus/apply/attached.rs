@@ -5,7 +5,7 @@ use std::io::Read;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft_core_types::member::ClusterId;
+use raft_core_wire::member::ClusterId;
 use tokio::sync::watch;
 
 use crate::consensus::apply::trial;

@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft::{AuditFinding, AuditReport, AuditRequest, AuditWindow};
 
 use crate::consensus::apply::history::History;

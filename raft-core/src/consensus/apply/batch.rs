@@ -7,8 +7,8 @@ mod tests;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
-use raft_core_types::typed_reply::is_void;
+use raft_core_wire::position::Position;
+use raft_core_wire::typed_reply::is_void;
 use telegraph_proto::raft as proto;
 use thiserror::Error;
 

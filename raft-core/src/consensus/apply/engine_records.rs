@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use prost::Message as _;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft as proto;
 
 use crate::consensus::apply::sessions::Sessions;
@@ -191,7 +191,7 @@ impl EngineRecords {
 mod tests {
     use super::*;
     use crate::consensus::types::{MemberInfo, Membership, log_id};
-    use raft_core_types::position::Position;
+    use raft_core_wire::position::Position;
     use std::collections::BTreeMap;
 
     #[test]

@@ -15,9 +15,9 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft_core_log::{LogPosition, LogStore, Record};
-use raft_core_types::id::SessionId;
-use raft_core_types::position::Position;
+use raft_core_base::log::{LogPosition, LogStore, Record};
+use raft_core_wire::id::SessionId;
+use raft_core_wire::position::Position;
 use tokio::sync::watch;
 
 use crate::consensus::apply::progress::Progress;

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft::{AuditReport, AuditWindow, HistoryDigest, PortableReplies};
 
 use crate::consensus::apply::other_builds::{Compared, Difference, OwnBuild, ReplySum};

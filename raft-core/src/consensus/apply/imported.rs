@@ -6,8 +6,8 @@
 use std::io::{self, Write};
 
 use crc32c::Crc32cWriter;
-use raft_core_types::member::ClusterId;
-use raft_core_types::position::Position;
+use raft_core_wire::member::ClusterId;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft::SnapshotMeta;
 
 use crate::consensus::apply::engine_records::EngineState;

@@ -5,7 +5,7 @@
 //! data directory, and so to one history, and the store's records have those of its last members.
 
 use bytes::Bytes;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 
 use crate::consensus::apply::engine_records::EngineRecords;
 use crate::membership::registry::MemberRegistry;

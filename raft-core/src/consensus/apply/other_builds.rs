@@ -10,7 +10,7 @@
 
 use std::fmt;
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft::{HistoryDigest, PortableReplies};
 
 use crate::types::build_id::BuildId;

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
-use raft_core_types::schema::Schema;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
+use raft_core_wire::schema::Schema;
 use tokio::sync::watch;
 
 use crate::consensus::apply::audit::Audit;

@@ -19,8 +19,8 @@
 use std::io;
 use std::sync::Arc;
 
-use raft_core_log::{LogPosition, LogStore};
-use raft_core_types::position::Position;
+use raft_core_base::log::{LogPosition, LogStore};
+use raft_core_wire::position::Position;
 
 use crate::consensus::apply::batch::NewerVersion;
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};

@@ -6,8 +6,8 @@
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use raft_core_types::id::SessionId;
-use raft_core_types::position::Position;
+use raft_core_wire::id::SessionId;
+use raft_core_wire::position::Position;
 
 /// Number of repetitions that are remembered. Each is asked for within a round trip or never.
 const REPEATS_MAX: usize = 4096;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft::EntryReply;
 
 use crate::state_machine::Entry;

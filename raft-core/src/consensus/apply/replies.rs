@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 /// Maximum number of replies kept. A subscriber that keeps up needs only the last few.
 const REPLIES_MAX: usize = 4096;

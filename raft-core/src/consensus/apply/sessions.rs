@@ -23,7 +23,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 use crate::consensus::apply::sessions::keys::{KeyChanges, Keys};
 use crate::consensus::apply::sessions::limits::{LIMITS, Limits};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::RaftSnapshotBuilder;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 use tokio::sync::watch;
 use tokio::time::Instant;

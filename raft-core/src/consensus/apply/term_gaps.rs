@@ -5,7 +5,7 @@
 //! lost, and those of an earlier installation, lie within that jump. Each gap is a fact about the
 //! committed log, so members may know different ones, and no entry depends on them.
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 
 use crate::consensus::wire::{read_position, wire_position};

@@ -6,9 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::RaftSnapshotBuilder as _;
 use openraft::entry::RaftEntry as _;
-use raft_core_disk::RealDisk;
-use raft_core_log::{LogPosition, LogStore as _, MemoryLog};
-use raft_core_types::position::Position;
+use raft_core_base::disk::RealDisk;
+use raft_core_base::log::{LogPosition, LogStore as _, MemoryLog};
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 use telegraph_test_support::until_within;
 

@@ -4,7 +4,7 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 use crate::consensus::apply::batch::DecidedBatch;
 use crate::consensus::apply::progress::Progress;

@@ -4,8 +4,8 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use raft_core_log::LogStore;
-use raft_core_types::position::Position;
+use raft_core_base::log::LogStore;
+use raft_core_wire::position::Position;
 use tokio::sync::Notify;
 
 use crate::config::Config;
@@ -149,7 +149,7 @@ impl Volume {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt as _;
-    use raft_core_disk::Space;
+    use raft_core_base::disk::Space;
     use telegraph_proto::raft::SnapshotMeta;
 
     use super::*;
@@ -218,8 +218,9 @@ mod tests {
 
     #[test]
     fn the_log_of_earlier_runs_counts_towards_half_of_the_last_snapshot() {
-        let log = raft_core_log::MemoryLog::default();
-        let record = |index| raft_core_log::Record { index, term: 1, payload: vec![0; 100].into() };
+        let log = raft_core_base::log::MemoryLog::default();
+        let record =
+            |index| raft_core_base::log::Record { index, term: 1, payload: vec![0; 100].into() };
         log.append((0..10).map(record).collect(), Box::new(drop));
         for (index, is_due) in [(4, false), (5, true)] {
             let meta = SnapshotMeta { length: 1000, ..SnapshotMeta::default() };

@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 use crate::consensus::Engine;
 use crate::runtime::tasks::blocking;

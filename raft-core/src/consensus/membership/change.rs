@@ -12,9 +12,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::raft::Precondition;
 use openraft::{AsyncRuntime as _, ChangeMembers};
-use raft_core_types::member::{Member, NodeId};
-use raft_core_types::position::Position;
-use raft_core_types::stop_reason::StopReason;
+use raft_core_wire::member::{Member, NodeId};
+use raft_core_wire::position::Position;
+use raft_core_wire::stop_reason::StopReason;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{Instant, timeout_at};
 

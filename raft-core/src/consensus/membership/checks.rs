@@ -1,6 +1,6 @@
 //! Checks that reject invalid membership changes.
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 
 use crate::config::MEMBERS_MAX;
 use crate::types::membership::{ChangeError, MemberRecord, Members, UniqueField, Unsuitable};

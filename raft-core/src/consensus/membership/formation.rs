@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use openraft::entry::RaftEntry as _;
 use openraft::raft::AppendEntriesRequest;
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
 
 use crate::consensus::Engine;
 use crate::consensus::refusal::FormError;

@@ -17,8 +17,8 @@ use openraft::errors::{Fatal, RaftError};
 use openraft::raft::{
     AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest,
 };
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::append_reply::Result as Reply;
 use tonic::Status;

@@ -232,7 +232,7 @@ fn log_clock(peer: &PeerClient, term: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use raft_core_types::position::Position;
+    use raft_core_wire::position::Position;
 
     use super::*;
     use crate::consensus::types::log_id;

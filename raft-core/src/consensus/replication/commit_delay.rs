@@ -113,7 +113,7 @@ mod tests {
     use crate::consensus::types::{LogEntry, Payload, Vote, log_id};
     use futures_util::FutureExt as _;
     use openraft::entry::RaftEntry as _;
-    use raft_core_types::position::Position;
+    use raft_core_wire::position::Position;
     use tokio::sync::mpsc;
     use tokio::time::advance;
     use tokio_stream::wrappers::UnboundedReceiverStream;

@@ -19,7 +19,7 @@ use openraft::raft::{
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory};
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft as proto;
 
 use crate::consensus::replication::append_stream::AppendStream;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use openraft::RPCTypes;
 use openraft::errors::{NetworkError, RPCError, Timeout, Unreachable};
-use raft_core_rpc::receipts::ReceiptCount;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::rpc::receipts::ReceiptCount;
 use telegraph_proto::raft as proto;
 use tonic::{Code, Status};
 

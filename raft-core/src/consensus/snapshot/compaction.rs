@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use raft_core_log::LogStore;
+use raft_core_base::log::LogStore;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -141,7 +141,7 @@ impl Compaction {
 mod tests {
     use std::sync::Arc;
 
-    use raft_core_disk::RealDisk;
+    use raft_core_base::disk::RealDisk;
 
     use super::*;
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _};
 use openraft::AsyncRuntime as _;
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 use tonic::Status;

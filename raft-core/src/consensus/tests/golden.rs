@@ -11,8 +11,8 @@ use openraft::entry::RaftEntry as _;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::storage::RaftLogStorage as _;
 use prost::Message as _;
-use raft_core_types::member::Member;
-use raft_core_types::position::Position;
+use raft_core_wire::member::Member;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 
 use super::*;

@@ -1,6 +1,6 @@
 //! Result of the check of a caller.
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft::Caller;
 
 use crate::error::CallerRejected;

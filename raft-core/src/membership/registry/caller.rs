@@ -1,7 +1,7 @@
 //! The `Caller` that this node sends with every call and reply.
 
 use bytes::Bytes;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft::Caller;
 
 use crate::identity::cluster_line::NO_CLUSTER;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 
 use crate::types::membership::MemberRecord;
 
@@ -39,7 +39,7 @@ pub(crate) fn settle(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use raft_core_types::member::Member;
+    use raft_core_wire::member::Member;
 
     #[test]
     fn members_that_swapped_addresses_are_believed_and_one_that_claims_anothers_is_not() {

@@ -3,7 +3,7 @@
 //! Each side of a call sends the last start of the other side that it has seen. A copy is therefore
 //! exposed by the first member that has seen the original, no matter which side calls.
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft::Caller;
 
 use crate::error::CallerRejected;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft_core_types::member::{Member, NodeId};
+use raft_core_wire::member::{Member, NodeId};
 
 use crate::error::CallerRejected;
 use crate::identity::Identity;

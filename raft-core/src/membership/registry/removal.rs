@@ -1,6 +1,6 @@
 //! Distinguishes a node that was replaced under its name from one that was only removed.
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft::JoinRefused;
 use telegraph_proto::raft::join_refused::Reason;
 

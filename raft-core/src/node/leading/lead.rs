@@ -4,11 +4,11 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_rpc::propose::{deadline, wire_command};
-use raft_core_types::applied::Applied;
-use raft_core_types::command::Command;
-use raft_core_types::error::ProposeError;
-use raft_core_types::position::Position;
+use raft_core_wire::applied::Applied;
+use raft_core_wire::command::Command;
+use raft_core_wire::error::ProposeError;
+use raft_core_wire::position::Position;
+use raft_core_wire::rpc::propose::{deadline, wire_command};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use raft_core_rpc::propose::{RETRY_PAUSE, deadline, wire_command};
-use raft_core_types::command::Command;
-use raft_core_types::member::NodeId;
+use raft_core_wire::command::Command;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::rpc::propose::{RETRY_PAUSE, deadline, wire_command};
 use telegraph_proto::raft as proto;
 
 use crate::membership::client::MemberClient;

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use raft_core_rpc::propose::deadline;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::rpc::propose::deadline;
 use telegraph_proto::raft as proto;
 use tokio::time::sleep;
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use raft_core_rpc::propose::deadline;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
+use raft_core_wire::rpc::propose::deadline;
 use tokio::time::sleep;
 use tokio_util::sync::{CancellationToken, DropGuard};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_core_types::error::ProposeError;
+use raft_core_wire::error::ProposeError;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 

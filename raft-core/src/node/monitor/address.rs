@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::join_refused::Reason;
 use telegraph_proto::raft::join_reply::Result as Reply;

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use raft_core_rpc::certificate::Validity;
-use raft_core_rpc::tls::MemberTls;
-use raft_core_types::tls::Tls;
+use raft_core_wire::rpc::certificate::Validity;
+use raft_core_wire::rpc::tls::MemberTls;
+use raft_core_wire::tls::Tls;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use raft_core_log::LogStore;
-use raft_core_metrics::histogram::Distribution;
-use raft_core_types::member::NodeId;
+use raft_core_base::log::LogStore;
+use raft_core_base::metrics::histogram::Distribution;
+use raft_core_wire::member::NodeId;
 use thiserror::Error;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval};
@@ -272,7 +272,7 @@ impl AppendPace {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use raft_core_metrics::histogram::{Histogram, STEP};
+    use raft_core_base::metrics::histogram::{Histogram, STEP};
 
     #[test]
     fn a_disk_that_becomes_slow_is_told_of_once_each_time() {

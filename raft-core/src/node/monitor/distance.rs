@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use telegraph_proto::raft::{Caller, HelloRequest};
 use tokio::time::{Instant, sleep, timeout};
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_types::member::{Member, NodeId};
+use raft_core_wire::member::{Member, NodeId};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::consensus::Engine;

@@ -1,7 +1,7 @@
 //! Reaction to membership changes: connects to new members and drops the connections to removed
 //! ones.
 
-use raft_core_types::member::Member;
+use raft_core_wire::member::Member;
 
 use crate::consensus::Engine;
 use crate::membership::client::MemberClient;

@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 

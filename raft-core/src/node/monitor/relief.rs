@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_log::LogStore;
+use raft_core_base::log::LogStore;
 use tokio::time::sleep;
 
 use crate::consensus::Engine;

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_log::LogStore;
+use raft_core_base::log::LogStore;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -5,10 +5,10 @@ use std::io::{self, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_core_disk::ReadOnlyDisk;
-use raft_core_log::read_only::ReadOnlyLog;
-use raft_core_types::member::{ClusterId, NodeId};
-use raft_core_types::position::Position;
+use raft_core_base::disk::ReadOnlyDisk;
+use raft_core_base::log::read_only::ReadOnlyLog;
+use raft_core_wire::member::{ClusterId, NodeId};
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::BackupHead;
 

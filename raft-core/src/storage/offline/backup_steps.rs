@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_disk::{FileWriter, RealDisk, Replacement};
-use raft_core_log::Record;
-use raft_core_types::position::Position;
+use raft_core_base::disk::{FileWriter, RealDisk, Replacement};
+use raft_core_base::log::Record;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft::{BackupHead, EntryReply};
 
 use crate::identity::text_file::DataFiles;

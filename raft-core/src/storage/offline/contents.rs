@@ -5,9 +5,9 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use bytes::{Buf as _, Bytes};
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
-use raft_core_types::schema::{Schema, Types};
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
+use raft_core_wire::schema::{Schema, Types};
 use telegraph_proto::raft::entry::Payload;
 use telegraph_proto::raft::{BackupHead, Command, Entry};
 

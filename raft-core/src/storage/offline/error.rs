@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raft_core_log::WalError;
+use raft_core_base::log::WalError;
 use thiserror::Error;
 
 use crate::error::{OperatorError, StartError};

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core_disk::ReadOnlyDisk;
-use raft_core_types::member::{ClusterId, NodeId};
+use raft_core_base::disk::ReadOnlyDisk;
+use raft_core_wire::member::{ClusterId, NodeId};
 
 use crate::identity::known_incarnations::KnownIncarnations;
 use crate::identity::text_file::DataFiles;

@@ -4,8 +4,8 @@ use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core_disk::RealDisk;
-use raft_core_types::member::ClusterId;
+use raft_core_base::disk::RealDisk;
+use raft_core_wire::member::ClusterId;
 use telegraph_proto::raft::{BackupHead, SnapshotMeta};
 
 use crate::runtime::clock::{SystemClock, WallClock as _};

@@ -14,7 +14,7 @@ use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read, Seek as _, SeekFrom, Write};
 use std::path::Path;
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use sha2::{Digest as _, Sha256};
 use telegraph_proto::raft::entry::Payload;
 use telegraph_proto::raft::{self as proto, BackupHead};

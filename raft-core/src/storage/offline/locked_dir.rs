@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use raft_core_disk::{Disk as _, DiskLock, ReadOnlyDisk};
-use raft_core_log::read_only;
+use raft_core_base::disk::{Disk as _, DiskLock, ReadOnlyDisk};
+use raft_core_base::log::read_only;
 
 use crate::storage::offline::error::OfflineError;
 

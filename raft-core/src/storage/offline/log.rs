@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_disk::ReadOnlyDisk;
-use raft_core_log::read_only::{RawLogItem, ReadOnlyLog, dump};
-use raft_core_log::{LogPosition, Record};
-use raft_core_types::member::{Member, NodeId};
-use raft_core_types::position::Position;
+use raft_core_base::disk::ReadOnlyDisk;
+use raft_core_base::log::read_only::{RawLogItem, ReadOnlyLog, dump};
+use raft_core_base::log::{LogPosition, Record};
+use raft_core_wire::member::{Member, NodeId};
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::entry::Payload;
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_log::{LogStore, Record};
-use raft_core_types::position::Position;
+use raft_core_base::log::{LogStore, Record};
+use raft_core_wire::position::Position;
 use telegraph_proto::raft::entry::Payload;
 use telegraph_proto::raft::{self as proto, BackupHead};
 

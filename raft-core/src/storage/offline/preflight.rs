@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use raft_core_disk::RealDisk;
-use raft_core_rpc::tls::MemberTls;
-use raft_core_types::tls::Tls;
+use raft_core_base::disk::RealDisk;
+use raft_core_wire::rpc::tls::MemberTls;
+use raft_core_wire::tls::Tls;
 
 use crate::config::Config;
 use crate::error::StartError;

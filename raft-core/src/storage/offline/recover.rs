@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use raft_core_disk::{Disk as _, RealDisk, replace};
+use raft_core_base::disk::{Disk as _, RealDisk, replace};
 
 use crate::storage::offline::backup::{Tail, backup, verify_backup};
 use crate::storage::offline::error::OfflineError;

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_base::disk::{Disk as _, RealDisk};
 
 use crate::identity::cluster_line::{NO_CLUSTER, cluster_line};
 use crate::identity::read_identity;

@@ -10,10 +10,10 @@ use std::{fs, io};
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_disk::{Disk as _, RealDisk};
-use raft_core_log::{Durable, LogPosition, LogStore as _, Record, Wal, WalConfig};
-use raft_core_types::member::{ClusterId, Member, NodeId, derived_cluster_id};
-use raft_core_types::position::Position;
+use raft_core_base::disk::{Disk as _, RealDisk};
+use raft_core_base::log::{Durable, LogPosition, LogStore as _, Record, Wal, WalConfig};
+use raft_core_wire::member::{ClusterId, Member, NodeId, derived_cluster_id};
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::BackupHead;
 use telegraph_proto::raft::entry::Payload;

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-use raft_core_disk::{Disk, ReadOnlyDisk};
-use raft_core_types::member::{Member, NodeId};
-use raft_core_types::position::Position;
+use raft_core_base::disk::{Disk, ReadOnlyDisk};
+use raft_core_wire::member::{Member, NodeId};
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 
 use crate::storage::offline::error::OfflineError;

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use raft_core_disk::Disk;
-use raft_core_types::position::Position;
-use raft_core_types::typed_reply::TypedReply;
+use raft_core_base::disk::Disk;
+use raft_core_wire::position::Position;
+use raft_core_wire::typed_reply::TypedReply;
 use telegraph_proto::raft::EntryReply;
 
 use crate::identity::text_file::DataFiles;

@@ -11,7 +11,7 @@
 //! command has, so earlier releases never look at it.
 
 use bytes::{Buf as _, BufMut as _, Bytes};
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 const CHECKSUM_BYTES: usize = 4;
 const HEAD_BYTES: usize = 24;

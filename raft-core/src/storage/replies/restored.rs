@@ -3,7 +3,7 @@
 
 use std::io;
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft::{BackupHead, EntryReply};
 
 use crate::identity::text_file::DataFiles;

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft_core_disk::{Disk, DiskFile, read_full, remove_unsynced};
+use raft_core_base::disk::{Disk, DiskFile, read_full, remove_unsynced};
 
 use crate::storage::replies::record::{Author, ReplyRecord};
 

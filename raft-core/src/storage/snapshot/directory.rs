@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_disk::{Disk, FileReader, FileWriter, remove_unsynced};
+use raft_core_base::disk::{Disk, FileReader, FileWriter, remove_unsynced};
 use telegraph_proto::raft::{Position, SnapshotMeta};
 use tokio::time::Instant;
 

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use prost::Message as _;
-use raft_core_disk::{Disk, FileReader};
-use raft_core_types::position::Position;
+use raft_core_base::disk::{Disk, FileReader};
+use raft_core_wire::position::Position;
 use telegraph_proto::raft::SnapshotMeta;
 
 use crate::runtime::planted::PlantedBug;
@@ -46,7 +46,7 @@ impl SnapshotFile {
     /// Creates a value of which only the head is known.
     #[cfg(test)]
     pub(crate) fn unread(path: PathBuf, meta: SnapshotMeta) -> SnapshotFile {
-        SnapshotFile { disk: Arc::new(raft_core_disk::RealDisk), path, meta, body: 0 }
+        SnapshotFile { disk: Arc::new(raft_core_base::disk::RealDisk), path, meta, body: 0 }
     }
 
     /// Returns the position of the last entry that the snapshot contains.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use prost::Message as _;
-use raft_core_disk::{Disk, DiskFile, FileReader, remove_unsynced};
+use raft_core_base::disk::{Disk, DiskFile, FileReader, remove_unsynced};
 use telegraph_proto::raft::SnapshotMeta;
 
 use crate::runtime::ownership::Ownership;

@@ -5,8 +5,8 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core_disk::sim::{Crash, Fault, SimDisk};
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_base::disk::sim::{Crash, Fault, SimDisk};
+use raft_core_base::disk::{Disk as _, RealDisk};
 use telegraph_proto::raft::{Position, SnapshotMeta};
 
 use crate::storage::snapshot::chunk::SnapshotBody;

@@ -7,7 +7,7 @@
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use tokio::sync::watch;
 
 /// Duration of work between two pauses. It is about as long as a command takes, so that a command

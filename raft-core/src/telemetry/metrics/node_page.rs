@@ -1,10 +1,10 @@
 //! Page with all metrics of a node.
 
-use raft_core_log::LogStats;
-use raft_core_metrics::Page;
+use raft_core_base::log::LogStats;
+use raft_core_base::metrics::Page;
 use raft_core_net::Counts;
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
 
 use crate::runtime::task_errors::TaskErrors;
 use crate::storage::disk_space::LowDisk;

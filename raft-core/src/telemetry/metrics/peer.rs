@@ -3,9 +3,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
-use raft_core_metrics::histogram::{Histogram, STEP};
-use raft_core_metrics::{Gauge, Page};
-use raft_core_types::position::Position;
+use raft_core_base::metrics::histogram::{Histogram, STEP};
+use raft_core_base::metrics::{Gauge, Page};
+use raft_core_wire::position::Position;
 use tokio::sync::Notify;
 
 use crate::telemetry::reachability::ReachabilityReports;

@@ -1,11 +1,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use raft_core_log::LogStats;
-use raft_core_metrics::histogram::SYNC;
+use raft_core_base::log::LogStats;
+use raft_core_base::metrics::histogram::SYNC;
 use raft_core_net::Counts;
-use raft_core_types::member::Member;
-use raft_core_types::position::Position;
+use raft_core_wire::member::Member;
+use raft_core_wire::position::Position;
 
 use super::*;
 use crate::error::CallerRejected;

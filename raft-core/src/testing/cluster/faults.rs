@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use raft_core_disk::sim::Crash;
-use raft_core_types::member::NodeId;
+use raft_core_base::disk::sim::Crash;
+use raft_core_wire::member::NodeId;
 
 use crate::testing::cluster::Cluster;
 

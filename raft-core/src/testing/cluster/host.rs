@@ -4,8 +4,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_disk::sim::SimDisk;
-use raft_core_types::member::NodeId;
+use raft_core_base::disk::sim::SimDisk;
+use raft_core_wire::member::NodeId;
 
 use crate::config::Config;
 use crate::node::environment::Environment;

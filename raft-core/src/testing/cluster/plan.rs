@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raft_core_disk::sim::SimDisk;
-use raft_core_disk::{Disk, RealDisk};
-use raft_core_types::member::{Member, NodeId};
+use raft_core_base::disk::sim::SimDisk;
+use raft_core_base::disk::{Disk, RealDisk};
+use raft_core_wire::member::{Member, NodeId};
 use tonic::service::Routes;
 
 use crate::config::Config;

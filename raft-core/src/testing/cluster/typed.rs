@@ -5,7 +5,7 @@ use std::fmt::{self, Debug};
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use raft_core_types::member::NodeId;
+use raft_core_wire::member::NodeId;
 
 use crate::testing::cluster::Cluster;
 use crate::testing::cluster::plan::ClusterPlan;

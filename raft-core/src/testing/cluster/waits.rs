@@ -3,8 +3,8 @@
 use std::fmt::Debug;
 
 use futures_util::FutureExt as _;
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::position::Position;
 use tokio::time::{Duration, Instant, sleep, timeout};
 
 use crate::testing::cluster::Cluster;

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::Hash;
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 
 use crate::testing::history::anomaly::{Anomaly, Shown};
 use crate::testing::history::{End, History, Model};

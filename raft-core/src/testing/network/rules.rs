@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use raft_core_disk::sim::Random;
+use raft_core_base::disk::sim::Random;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use raft_core_disk::sim::Random;
-use raft_core_types::command::Command;
-use raft_core_types::position::Position;
+use raft_core_base::disk::sim::Random;
+use raft_core_wire::command::Command;
+use raft_core_wire::position::Position;
 
 use crate::state_machine::Entry;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use bytes::Bytes;
-use raft_core_disk::sim::Random;
+use raft_core_base::disk::sim::Random;
 use tempfile::TempDir;
 
 use crate::state_machine::{Entry, OnDiskStateMachine, Records, SnapshotWriter};

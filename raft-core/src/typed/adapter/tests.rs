@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use raft_core_types::codec;
+use raft_core_wire::codec;
 use serde::{Deserialize, Serialize};
 
 use super::*;

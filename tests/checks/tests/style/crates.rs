@@ -22,9 +22,7 @@ struct Rule {
 const WITH_SQLITE: &str = "raft-core-sqlite telegraph-features";
 
 const RULES: &[Rule] = &[
-    Rule { name: "raft-core-input", uses: "", not_itself: "", not_at_all: "tokio" },
     Rule { name: "telegraph-test-support", uses: "", not_itself: "", not_at_all: "" },
-    Rule { name: "telegraph-input", uses: "raft-core-input", not_itself: "", not_at_all: "tokio" },
     Rule { name: "telegraph-version", uses: "", not_itself: "", not_at_all: "" },
     Rule {
         name: "telegraph-features",
@@ -32,7 +30,6 @@ const RULES: &[Rule] = &[
         not_itself: "",
         not_at_all: "",
     },
-    Rule { name: "telegraph-slow-tests", uses: "", not_itself: "", not_at_all: "" },
     Rule {
         name: "telegraph-system-tests",
         uses: "identity-store raft-core telegraph-relay telegraph-sdk telegraph-service \
@@ -55,57 +52,32 @@ const RULES: &[Rule] = &[
         not_at_all: "openraft sled redb",
     },
     Rule {
-        name: "raft-core-discovery",
-        uses: "raft-core-disk raft-core-net",
-        not_itself: "tonic axum rustls",
-        not_at_all: "openraft sled redb tonic",
-    },
-    Rule {
-        name: "raft-core-types",
-        uses: "raft-core-disk",
-        not_itself: "",
-        not_at_all: "openraft tokio tonic rustls sled redb",
-    },
-    Rule {
-        name: "raft-core-disk",
-        uses: "",
-        not_itself: "",
-        not_at_all: "openraft tokio tonic prost rustls",
-    },
-    Rule {
-        name: "raft-core-log",
-        uses: "raft-core-disk raft-core-metrics",
-        not_itself: "",
-        not_at_all: "openraft tokio tonic prost rustls",
-    },
-    Rule {
-        name: "raft-core-metrics",
+        name: "raft-core-base",
         uses: "",
         not_itself: "",
         not_at_all: "openraft tokio tonic prost rustls",
     },
     Rule {
         name: "raft-core-net",
-        uses: "raft-core-disk",
+        uses: "raft-core-base",
         not_itself: "tonic axum rustls",
         not_at_all: "openraft sled redb tonic",
     },
     Rule {
-        name: "raft-core-rpc",
-        uses: "telegraph-proto raft-core-types",
-        not_itself: "axum reqwest serde_json",
+        name: "raft-core-wire",
+        uses: "telegraph-proto raft-core-base",
+        not_itself: "axum reqwest",
         not_at_all: "openraft sled redb",
     },
     Rule {
         name: "raft-core",
-        uses: "telegraph-proto raft-core-discovery raft-core-disk raft-core-log raft-core-metrics \
-               raft-core-net raft-core-rpc raft-core-types",
+        uses: "telegraph-proto raft-core-net raft-core-base raft-core-wire",
         not_itself: "axum reqwest serde_json",
         not_at_all: "sled redb bcrypt",
     },
     Rule {
         name: "raft-core-redb",
-        uses: "raft-core raft-core-disk raft-core-types",
+        uses: "raft-core raft-core-base raft-core-wire",
         not_itself: "openraft axum serde_json",
         not_at_all: "sled",
     },
@@ -117,15 +89,14 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "raft-core-ops",
-        uses: "raft-core raft-core-discovery raft-core-disk raft-core-input raft-core-net \
-               raft-core-log raft-core-metrics raft-core-rpc telegraph-proto",
+        uses: "raft-core raft-core-net raft-core-base raft-core-wire telegraph-proto",
         not_itself: "openraft tracing",
         not_at_all: "sled redb",
     },
     Rule {
         name: "raft-core-host",
-        uses: "raft-core raft-core-disk raft-core-metrics raft-core-net raft-core-ops \
-               raft-core-redb raft-core-types raft-core-input telegraph-proto",
+        uses: "raft-core raft-core-base raft-core-net raft-core-ops raft-core-redb raft-core-wire \
+               telegraph-proto",
         not_itself: "openraft redb",
         not_at_all: "sled",
     },
@@ -137,89 +108,84 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "raft-core-client",
-        uses: "telegraph-proto raft-core-discovery raft-core-net raft-core-rpc raft-core-types",
+        uses: "telegraph-proto raft-core-net raft-core-wire",
         not_itself: "axum reqwest serde_json",
         not_at_all: "openraft raft-core sled redb",
     },
     Rule {
         name: "identity-store",
-        uses: "raft-core raft-core-disk telegraph-proto",
+        uses: "raft-core raft-core-base telegraph-proto",
         not_itself: "tonic axum tokio serde_json getrandom rand openraft",
         not_at_all: "redb bcrypt",
     },
-    Rule { name: "telegraph-tls", uses: "telegraph-proto", not_itself: "", not_at_all: "" },
     Rule {
         name: "telegraph-circuit",
-        uses: "raft-core-disk raft-core-net telegraph-proto telegraph-tls",
+        uses: "raft-core-base raft-core-net telegraph-proto",
         not_itself: "",
         not_at_all: "peer-messaging raft-core sled redb reqwest",
     },
     Rule {
         name: "telegraph-relay",
-        uses: "raft-core-metrics raft-core-net telegraph-circuit telegraph-proto telegraph-tls",
+        uses: "raft-core-base raft-core-net telegraph-circuit telegraph-proto",
         not_itself: "",
         not_at_all: "peer-messaging raft-core sled redb reqwest",
     },
     Rule {
         name: "telegraph-relay-program",
-        uses: "raft-core-net telegraph-input telegraph-relay telegraph-version",
+        uses: "raft-core-net raft-core-base telegraph-relay telegraph-version",
         not_itself: "",
         not_at_all: "peer-messaging raft-core sled redb reqwest",
     },
     Rule {
         name: "peer-messaging",
-        uses: "raft-core-disk raft-core-net telegraph-circuit telegraph-input telegraph-proto \
-               telegraph-tls",
+        uses: "raft-core-base raft-core-net telegraph-circuit telegraph-proto",
         not_itself: "axum reqwest serde_json",
         not_at_all: "openraft raft-core identity-store sled reqwest",
     },
     Rule {
         name: "telegraph-service",
-        uses: "raft-core raft-core-discovery raft-core-disk raft-core-metrics raft-core-net \
-               raft-core-ops identity-store telegraph-proto telegraph-input telegraph-circuit \
-               telegraph-test-support",
+        uses: "raft-core raft-core-net raft-core-base raft-core-ops identity-store telegraph-proto \
+               telegraph-circuit telegraph-test-support",
         not_itself: "openraft sled",
         not_at_all: "peer-messaging redb maud telegraph-relay",
     },
     Rule {
         name: "telegraph-manager",
-        uses: "telegraph-service raft-core raft-core-discovery raft-core-disk raft-core-net \
-               raft-core-ops telegraph-proto telegraph-input telegraph-web telegraph-version",
+        uses: "telegraph-service raft-core raft-core-net raft-core-base raft-core-ops \
+               telegraph-proto telegraph-web telegraph-version",
         not_itself: "openraft sled",
         not_at_all: "peer-messaging redb telegraph-relay",
     },
     Rule {
         name: "telegraph-sdk",
-        uses: "peer-messaging raft-core-disk telegraph-proto telegraph-input raft-core-net \
-               raft-core-discovery",
+        uses: "peer-messaging raft-core-base telegraph-proto raft-core-net",
         not_itself: "",
         not_at_all: "openraft raft-core identity-store sled ratatui maud image",
     },
     Rule {
         name: "telegraph-interface",
-        uses: "telegraph-sdk peer-messaging raft-core-disk telegraph-proto telegraph-input \
-               raft-core-net",
+        uses: "telegraph-sdk peer-messaging raft-core-base telegraph-proto raft-core-net",
         not_itself: "",
         not_at_all: "openraft raft-core identity-store sled ratatui",
     },
     Rule {
         name: "telegraph-page",
-        uses: "telegraph-interface telegraph-sdk peer-messaging raft-core-disk telegraph-proto \
-               telegraph-input telegraph-web raft-core-net",
+        uses: "telegraph-interface telegraph-sdk peer-messaging raft-core-base telegraph-proto \
+               telegraph-web raft-core-net",
         not_itself: "",
         not_at_all: "openraft raft-core identity-store sled ratatui",
     },
     Rule {
         name: "telegraph-screen",
-        uses: "telegraph-interface telegraph-sdk peer-messaging raft-core-disk telegraph-proto \
-               telegraph-input raft-core-net",
+        uses: "telegraph-interface telegraph-sdk peer-messaging raft-core-base telegraph-proto \
+               raft-core-net",
         not_itself: "",
         not_at_all: "openraft raft-core identity-store sled maud",
     },
     Rule {
         name: "telegraph-client",
         uses: "telegraph-page telegraph-screen telegraph-interface telegraph-sdk peer-messaging \
-               raft-core-disk telegraph-proto telegraph-input raft-core-net telegraph-version",
+               raft-core-base telegraph-proto raft-core-net telegraph-version",
         not_itself: "",
         not_at_all: "openraft raft-core identity-store sled",
     },
@@ -231,9 +197,9 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "telegraph-benches",
-        uses: "raft-core raft-core-client raft-core-discovery raft-core-metrics raft-core-net \
-               identity-store peer-messaging telegraph-proto telegraph-service telegraph-sdk \
-               telegraph-circuit telegraph-relay raft-core-host raft-core-redb raft-core-benches",
+        uses: "raft-core raft-core-client raft-core-net raft-core-base identity-store \
+               peer-messaging telegraph-proto telegraph-service telegraph-sdk telegraph-circuit \
+               telegraph-relay raft-core-host raft-core-redb raft-core-benches",
         not_itself: "openraft sled redb",
         not_at_all: "",
     },
@@ -438,13 +404,23 @@ fn a_direct_dependency_is_told_from_an_inherited_one() {
 fn the_sdk_alone_links_no_clap() {
     let arguments = "tree --offline --locked --edges no-dev --prefix none --package telegraph-sdk";
     let tree = cargo(&crate::root(), arguments);
-    assert!(tree.contains("\ntelegraph-input ") && !tree.contains("\nclap"), "{tree}");
+    assert!(tree.contains("\nraft-core-base ") && !tree.contains("\nclap"), "{tree}");
+}
+
+#[test]
+fn the_relay_alone_links_no_write_ahead_log() {
+    let has_log = |package: &str| {
+        let arguments = "tree --offline --locked --edges no-dev --prefix none --format {p},{f}";
+        let tree = cargo(&crate::root(), &format!("{arguments} --package {package}"));
+        let base = tree.lines().find(|line| line.starts_with("raft-core-base ")).unwrap();
+        base.split([',', ' ']).any(|feature| feature == "log")
+    };
+    assert!(!has_log("telegraph-relay-program") && has_log("raft-core"));
 }
 
 #[test]
 fn the_types_link_json_only_on_request() {
-    let arguments =
-        "tree --offline --locked --edges normal --prefix none --package raft-core-types";
+    let arguments = "tree --offline --locked --edges normal --prefix none --package raft-core-wire";
     let links_it =
         |more| cargo(&crate::root(), &format!("{arguments}{more}")).contains("serde_json");
     assert!(!links_it("") && links_it(" --features json"));

@@ -20,7 +20,7 @@ const NAMED: [Named; 10] = [
             "peer-messaging/web/src/browser.rs",
             "identity-store/service/src/limits/system.rs",
             "peer-messaging/sdk/src/system.rs",
-            "raft-core/disk/src/system",
+            "raft-core/base/src/disk/system",
             "raft-core/ops/src/http/system.rs",
             "raft-core/sim/src/system.rs",
         ],
@@ -30,7 +30,7 @@ const NAMED: [Named; 10] = [
         words: &["unix", "rustix"],
         below: &["proto/", "raft-core/"],
         allowed: &[
-            "raft-core/disk/src/system",
+            "raft-core/base/src/disk/system",
             "raft-core/examples/kv_service/system.rs",
             "raft-core/net/src/lib.rs",
             "raft-core/net/src/system",
@@ -60,7 +60,7 @@ const NAMED: [Named; 10] = [
         below: EVERYWHERE,
         allowed: &[
             "identity-store/src/database/on_disk.rs",
-            "tests/slow/tests/faults/power_loss/calibration.rs",
+            "tests/system/tests/faults/power_loss/calibration.rs",
         ],
         why: "one file",
     },

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use raft_core::Config;
-use raft_core_disk::Disk;
-use raft_core_disk::sim::SimDisk;
+use raft_core_base::disk::Disk;
+use raft_core_base::disk::sim::SimDisk;
 
 use crate::input::{Input, seed};
 

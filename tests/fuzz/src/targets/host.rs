@@ -3,7 +3,7 @@
 use std::fs;
 
 use raft_core_host::fuzzing;
-use raft_core_types::codec;
+use raft_core_wire::codec;
 
 use crate::input::{Input, seed};
 use crate::targets::typed::{Tree, tree};

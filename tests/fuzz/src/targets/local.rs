@@ -6,7 +6,7 @@ use std::str::FromStr;
 use peer_messaging::file::safe_name;
 use peer_messaging::link::ContactLink;
 use peer_messaging::{MessageId, RecoveryCode};
-use raft_core_discovery::AddressRange;
+use raft_core_net::discovery::AddressRange;
 use telegraph_interface::fuzzing as client;
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 
@@ -64,7 +64,7 @@ pub(crate) fn text_run(bytes: &[u8]) -> bool {
     round_trip::<MessageId>(text);
     round_trip::<AddressRange>(text);
     let _ = RecoveryCode::parse(text);
-    raft_core_discovery::fuzzing::address(text);
+    raft_core_net::discovery::fuzzing::address(text);
     let name = safe_name(text);
     assert!((1..=255).contains(&name.len()) && !name.starts_with(['.', '-']), "{name:?}");
     assert!(!name.contains(|it: char| it == '/' || it == '\\' || it.is_control()), "{name:?}");

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use prost::Message;
-use raft_core_disk::Disk as _;
-use raft_core_disk::sim::SimDisk;
-use raft_core_log::read_only::{ReadOnlyLog, dump};
-use raft_core_log::{LogPosition, LogStore as _, Record, Wal, WalConfig};
+use raft_core_base::disk::Disk as _;
+use raft_core_base::disk::sim::SimDisk;
+use raft_core_base::log::read_only::{ReadOnlyLog, dump};
+use raft_core_base::log::{LogPosition, LogStore as _, Record, Wal, WalConfig};
 
 use crate::input::{Damage, Input};
 

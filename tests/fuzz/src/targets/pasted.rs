@@ -1,8 +1,8 @@
 //! Values that people type or paste.
 
+use raft_core_base::input::pasted::{Pasted, unquote};
+use raft_core_base::input::{Host, duration, fingerprint, hex_code};
 use telegraph_circuit::Proxy;
-use telegraph_input::pasted::{Pasted, unquote};
-use telegraph_input::{Host, duration, fingerprint, invitation_code};
 
 /// A code or a fingerprint that is found is in the text. An address is harmless, and is read again
 /// as it is written.
@@ -11,7 +11,7 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     let pasted = Pasted::new(text);
     assert!(!pasted.joined().contains(char::is_whitespace) && text.contains(unquote(text)));
     let digits = fingerprint(text).map(|it| it.map(|byte| format!("{byte:02x}")).concat());
-    let values = [digits, invitation_code(text)];
+    let values = [digits, hex_code(text)];
     for value in values.iter().flatten() {
         assert!(pasted.symbols().contains(value.as_str()), "a value is made up");
     }
@@ -21,7 +21,7 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     for address in addresses.iter().flatten() {
         assert!(!address.contains(|it: char| it.is_control() || "/@ ".contains(it)), "{address:?}");
     }
-    let is_amount = duration(text).is_some() | telegraph_input::bytes(text).is_some();
+    let is_amount = duration(text).is_some() | raft_core_base::input::bytes(text).is_some();
     is_amount || values.iter().chain(&addresses).any(Option::is_some)
 }
 

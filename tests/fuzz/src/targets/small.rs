@@ -1,7 +1,7 @@
 //! Datagrams of the discovery, and the names in a manager's certificate.
 
 pub(crate) fn udp_run(bytes: &[u8]) -> bool {
-    raft_core_discovery::fuzzing::datagram(bytes)
+    raft_core_net::discovery::fuzzing::datagram(bytes)
 }
 
 pub(crate) fn udp_seeds() -> Vec<Vec<u8>> {

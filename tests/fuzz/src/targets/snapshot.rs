@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use prost::Message as _;
-use raft_core_disk::Disk;
-use raft_core_disk::sim::SimDisk;
+use raft_core_base::disk::Disk;
+use raft_core_base::disk::sim::SimDisk;
 use telegraph_proto::raft::SnapshotMeta;
 
 use crate::input::Input;

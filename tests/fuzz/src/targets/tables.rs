@@ -7,7 +7,7 @@ use prost::Message as _;
 use raft_core::Context;
 use raft_core::state_machine::OnDiskStateMachine as _;
 use raft_core_redb::{MachineError, RedbMachine, Store, Table};
-use raft_core_types::codec;
+use raft_core_wire::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

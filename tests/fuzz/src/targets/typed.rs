@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use raft_core::{Context, StateMachine};
-use raft_core_types::codec::{self, Json};
-use raft_core_types::schema::{Checksum, StoredForm};
-use raft_core_types::typed_reply::TypedReply;
+use raft_core_wire::codec::{self, Json};
+use raft_core_wire::schema::{Checksum, StoredForm};
+use raft_core_wire::typed_reply::TypedReply;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use raft_core::fuzzing;
-use raft_core_rpc::reply::{read_reply, write_reply};
+use raft_core_wire::rpc::reply::{read_reply, write_reply};
 use telegraph_proto::raft::{self as proto, append_reply, propose_reply};
 
 use crate::input::{Input, seed};

@@ -5,7 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use telegraph_input::pasted::unquote;
+use raft_core_base::input::pasted::unquote;
 use telegraph_proto::identity::{RosterBody, RosterEntry};
 
 /// Claim of one manager. None of it is proven.

@@ -9,7 +9,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use raft_core_disk::{RealDisk, replace, text};
+use raft_core_base::disk::{RealDisk, replace, text};
 use telegraph_proto::admin::RosterDraft;
 use telegraph_proto::identity::RosterBody;
 use telegraph_proto::roster::{Roster, fingerprints};

@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 use peer_messaging::link::ContactLink;
 use prost::Message as _;
-use telegraph_input::Host;
-use telegraph_input::pasted::Pasted;
+use raft_core_base::input::Host;
+use raft_core_base::input::pasted::Pasted;
 use telegraph_proto::account::{PublicKey, Username};
 use telegraph_proto::invitation::{Fields, MAX_ENTRIES, frame};
 use telegraph_proto::rest::Secret;

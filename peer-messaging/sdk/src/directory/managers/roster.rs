@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, MutexGuard};
 
-use raft_core_disk::text;
+use raft_core_base::disk::text;
 use telegraph_proto::rest;
 use telegraph_proto::roster::{Roster, fingerprints};
 

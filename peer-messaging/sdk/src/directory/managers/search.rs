@@ -1,7 +1,7 @@
 //! Discovery for the managers' client: stage by stage, and from the start again after the last
 //! stage.
 
-use raft_core_discovery::{Discovery, Stages};
+use raft_core_net::discovery::{Discovery, Stages};
 use tokio::sync::Mutex;
 
 use crate::log_target::LOG;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use raft_core::Node;
 use raft_core::testing::{Cluster, LogKind, TypedCluster, simulate_on_this_thread};
 use raft_core_client::{ProposeError, SessionId};
-use raft_core_rpc::propose::Propose;
-use raft_core_rpc::reply::Outcome;
+use raft_core_wire::rpc::propose::Propose;
+use raft_core_wire::rpc::reply::Outcome;
 use telegraph_proto::raft;
 use tokio::time::{Instant, sleep};
 

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use openraft::entry::RaftEntry as _;
-use raft_core_log::MemoryLog;
+use raft_core_base::log::MemoryLog;
 use telegraph_proto::raft as proto;
 
 use super::*;
@@ -72,7 +72,7 @@ async fn nothing_is_told_before_it_is_applied() {
     assert_eq!(subscription.position(), at(1, 5), "what is no command is passed over");
     progress.applied.send_replace(Some(at(1, 8)));
     assert_eq!(indexes(&mut subscription, 2).await, [6, 8]);
-    ended.send_replace(Some(raft_core_types::stop_reason::StopReason::Shutdown));
+    ended.send_replace(Some(raft_core_wire::stop_reason::StopReason::Shutdown));
     assert!(subscription.next().await.unwrap().is_none());
 }
 

@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, Read, Write};
 
 use bytes::Bytes;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft::KeyLimits;
 
 use crate::consensus::apply::sessions::limits::LIMITS;

@@ -1,7 +1,7 @@
 //! Limits of the session table. They are part of the format: replicas with different limits would
 //! make different decisions about the same entries.
 
-use raft_core_types::limits::{SESSION_REPLY_BYTES, SESSION_WINDOW};
+use raft_core_wire::limits::{SESSION_REPLY_BYTES, SESSION_WINDOW};
 
 /// Limits of a session table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_types::position::Position;
+use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 
 use crate::consensus::wire::{Malformed, read_position, wire_position};

@@ -1,7 +1,7 @@
 //! Decides whether a command belongs to the table of sessions or to that of keys.
 
-use raft_core_types::position::Position;
-use raft_core_types::request::KeyedRequest;
+use raft_core_wire::position::Position;
+use raft_core_wire::request::KeyedRequest;
 use telegraph_proto::raft as proto;
 
 use crate::consensus::apply::sessions::{SessionDecision, SessionStamp, Sessions};

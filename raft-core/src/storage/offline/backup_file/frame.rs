@@ -1,6 +1,6 @@
 //! The frames of a backup file.
 
-use raft_core_log::PAYLOAD_MAX_BYTES;
+use raft_core_base::log::PAYLOAD_MAX_BYTES;
 
 /// Version of the file format.
 pub(crate) const BACKUP_VERSION: u32 = 1;

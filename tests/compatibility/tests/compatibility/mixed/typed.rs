@@ -10,7 +10,7 @@ use raft_core::query::Queries;
 use raft_core::{Context, Node, NodeBuilder, ReadLevel, StateMachine};
 use raft_core_client::query::{QueryClient, QueryError};
 use raft_core_client::{Client, ClientConfig};
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use serde::{Deserialize, Serialize};
 use telegraph_service::testing::PATIENCE;
 use tokio::runtime::Runtime;

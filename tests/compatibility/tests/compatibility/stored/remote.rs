@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use raft_core_client::{Client, ClientConfig, Command, Position, ProposeError, codec};
-use raft_core_discovery::Discovery;
+use raft_core_net::discovery::Discovery;
 use serde::Serialize;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
 use telegraph_proto::raft::{self, propose_reply};
