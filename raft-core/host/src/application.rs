@@ -9,10 +9,10 @@ use raft_core::error::StartError;
 use raft_core::offline::contents::BackupContents;
 use raft_core::{Node, NodeBuilder, Position};
 use raft_core_ops::backup::catalogue::ReadContent;
+use raft_core_ops::embedded::inspection::{Inspector, Lines};
+use raft_core_ops::embedded::launch::Started;
 use raft_core_ops::program::Program;
 
-use crate::embedded::inspection::{Inspector, Lines};
-use crate::embedded::launch::Started;
 use crate::gateway::state::Gateway;
 
 /// Creates all routes of a started node. It runs on the threads that serve HTTP.

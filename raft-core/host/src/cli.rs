@@ -10,6 +10,10 @@ use std::time::Duration;
 
 use clap::{ArgMatches, FromArgMatches as _, Subcommand};
 use raft_core_ops::cli::output;
+use raft_core_ops::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
+use raft_core_ops::embedded::error::report;
+use raft_core_ops::embedded::listing::LogArgs;
+use raft_core_ops::embedded::{particulars, sources};
 use tracing::Level;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -18,10 +22,6 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use crate::application::Application;
 use crate::cli::inspect::DumpArgs;
 use crate::cli::token::TokenCommand;
-use crate::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
-use crate::embedded::error::report;
-use crate::embedded::listing::LogArgs;
-use crate::embedded::{particulars, sources};
 use crate::server;
 use crate::settings::{Settings, switches};
 

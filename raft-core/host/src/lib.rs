@@ -80,7 +80,7 @@ repeated by `gateway/watcher.rs`. A failure becomes a problem document (`gateway
 
 `host.rs` collects what the application adds, `cli.rs` parses the command line, and `server.rs`
 puts the gateway before a node. The node's life and the operator's commands are those of
-[`embedded`], which uses nothing else of this crate.
+[`embedded`], whose code is in `raft-core-ops`.
 */
 
 mod application;

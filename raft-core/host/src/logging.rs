@@ -6,13 +6,13 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use raft_core_ops::admin::log_filter::{self, QUIET, is_level};
+use raft_core_ops::embedded::error::WrongSettings;
+use raft_core_ops::embedded::hooks::ADMIN_TARGET;
 use tracing_subscriber::filter::EnvFilter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::reload;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-use crate::embedded::error::WrongSettings;
-use crate::embedded::hooks::ADMIN_TARGET;
 use crate::settings::{DEFAULT_LOG, LogFormat, Settings};
 
 pub(crate) const ACCESS_TARGET: &str = "raft_core_host::access";

@@ -9,13 +9,13 @@ use raft_core::error::StartError;
 use raft_core::offline::contents::BackupContents;
 use raft_core::{Node, NodeBuilder, Position};
 use raft_core_ops::backup::catalogue::ReadContent;
+use raft_core_ops::embedded::inspection::{Inspector, Lines, proposals};
+use raft_core_ops::embedded::launch::Started;
+use raft_core_ops::embedded::particulars::program;
+use raft_core_ops::embedded::switches::Switch;
 use raft_core_ops::program::Program;
 
 use crate::application::{Application, MakeRouter};
-use crate::embedded::inspection::{Inspector, Lines, proposals};
-use crate::embedded::launch::Started;
-use crate::embedded::particulars::program;
-use crate::embedded::switches::Switch;
 use crate::gateway::backend::{Backend, Rights};
 use crate::gateway::body::UnknownFields;
 use crate::gateway::openapi::operation::Operation;

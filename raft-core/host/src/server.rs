@@ -8,14 +8,14 @@ use clap::ArgMatches;
 use raft_core_ops::certs::tls::server_config_with_tls12;
 use raft_core_ops::cli::output;
 use raft_core_ops::cli::signals::Signals;
+use raft_core_ops::embedded::error::{Replaced, WrongSettings};
+use raft_core_ops::embedded::launch::{Launch, Launched};
 use raft_core_ops::http::client_threads::ClientThreads;
 use raft_core_ops::http::connection::Purpose;
 use raft_core_ops::http::listener::Listener;
 use tokio_util::task::TaskTracker;
 
 use crate::application::Application;
-use crate::embedded::error::{Replaced, WrongSettings};
-use crate::embedded::launch::{Launch, Launched};
 use crate::gateway::state::Gateway;
 use crate::logging;
 use crate::settings::Settings;

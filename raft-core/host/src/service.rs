@@ -13,14 +13,14 @@ use raft_core::offline::contents::BackupContents;
 use raft_core::query::Queries;
 use raft_core::{NodeBuilder, TypedNode};
 use raft_core_ops::backup::catalogue::Content;
+use raft_core_ops::embedded::inspection::{Inspector, Subject, lines_of, write_log};
+use raft_core_ops::embedded::particulars::content_of;
 #[cfg(feature = "tables")]
 use raft_core_redb::{RedbNode, RedbQueries, Store};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::dump;
-use crate::embedded::inspection::{Inspector, Subject, lines_of, write_log};
-use crate::embedded::particulars::content_of;
 
 pub(crate) type CommandOf<S> = <<S as Service>::Protocol as Protocol>::Command;
 pub(crate) type ReplyOf<S> = <<S as Service>::Protocol as Protocol>::Reply;

@@ -9,9 +9,8 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use raft_core_net::{OwnNetwork, everywhere};
 use raft_core_ops::cli::assembly::REST_PORT;
-
-use crate::embedded::error::{WrongSettings, require};
-use crate::embedded::flags::{ClusterFlags, ServeFlags, address, count, duration};
+use raft_core_ops::embedded::error::{WrongSettings, require};
+use raft_core_ops::embedded::flags::{ClusterFlags, ServeFlags, address, count, duration};
 
 /// The log filter, unless another one is given.
 pub(crate) const DEFAULT_LOG: &str = "info";

@@ -2,6 +2,7 @@
 //! built from these parts, which need Unix. **This crate is internal**: use `raft-core-host`.
 //!
 //! `life.rs` starts, runs and stops a node, and `tasks.rs` watches its background tasks.
+//! `embedded.rs` adds the flags and commands with which a hosted service or an embedder does that.
 //!
 //! # The life of an operator's command
 //!
@@ -14,7 +15,6 @@
 //!
 //! # What this crate does not do
 //!
-//! It does not log, because each program has log targets of its own: it reports through callbacks.
 //! It defines no route.
 
 #[doc(hidden)]
@@ -31,6 +31,8 @@ pub mod clock;
 pub mod commands;
 #[doc(hidden)]
 pub mod doctor;
+#[doc(hidden)]
+pub mod embedded;
 #[doc(hidden)]
 pub mod http;
 #[doc(hidden)]

@@ -8,11 +8,11 @@ use futures_util::future::BoxFuture;
 use raft_core::Node;
 use raft_core_ops::backup::catalogue::Content;
 use raft_core_ops::backup::trial::{self, Trial};
+use raft_core_ops::embedded::flags::DataDir;
+use raft_core_ops::embedded::inspection::{Inspector, Subject};
+use raft_core_ops::embedded::listing::{BackupFlags, LogArgs, print, show_running};
 
 use crate::application::Application;
-use crate::embedded::flags::DataDir;
-use crate::embedded::inspection::{Inspector, Subject};
-use crate::embedded::listing::{BackupFlags, LogArgs, print, show_running};
 
 #[derive(Args)]
 pub(super) struct DumpArgs {

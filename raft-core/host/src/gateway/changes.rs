@@ -11,11 +11,11 @@ use futures_util::stream;
 use raft_core::command::TypedSubscription;
 use raft_core::error::SubscriptionError;
 use raft_core::{Node, Position, ReadLevel};
+use raft_core_ops::embedded::json_line;
 use serde::Deserialize;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
 
-use crate::embedded::json_line;
 use crate::gateway::backend::Backend;
 use crate::gateway::events;
 use crate::gateway::exchange::{CHECK_INTERVAL, Exchange};

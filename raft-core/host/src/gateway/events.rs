@@ -6,8 +6,8 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use raft_core::Position;
+use raft_core_ops::embedded::json_line::within_one_line;
 
-use crate::embedded::json_line::within_one_line;
 use crate::gateway::problem::Problem;
 
 /// A client that accepts only events, as a standard `EventSource` does.

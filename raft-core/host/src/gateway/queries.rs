@@ -8,12 +8,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft_core::command::codec;
 use raft_core::{Answer, ReadLevel};
+use raft_core_ops::embedded::flags::duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::embedded::flags::duration;
 use crate::gateway::answered::Answered;
 use crate::gateway::canonical::canonical;
 use crate::gateway::exchange::{CHECK_INTERVAL, Exchange, too_many};

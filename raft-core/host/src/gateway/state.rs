@@ -8,9 +8,9 @@ use clap::ArgMatches;
 use raft_core::{Position, ReadLevel};
 use raft_core_base::metrics::Page;
 use raft_core_net::{Admission, Limits, descriptors};
+use raft_core_ops::embedded::replica::Replica;
 use raft_core_ops::http::listener::Slots;
 
-use crate::embedded::replica::Replica;
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::quotas::{Pool, Quotas};
 use crate::gateway::traffic::Traffic;

@@ -1,9 +1,8 @@
 //! The switches of `serve` that only the host has.
 
 use clap::{Arg, Command, value_parser};
-
-use crate::embedded::commands::ignored;
-use crate::embedded::switches::{SERVER_NAME, Switch, add_if_free, common, is_switch};
+use raft_core_ops::embedded::commands::ignored;
+use raft_core_ops::embedded::switches::{SERVER_NAME, Switch, add_if_free, common, is_switch};
 
 pub(crate) const TABLE_CACHE_BYTES: Switch = Switch {
     long: "table-cache-bytes",

@@ -90,13 +90,12 @@ const RULES: &[Rule] = &[
     Rule {
         name: "raft-core-ops",
         uses: "raft-core raft-core-net raft-core-base raft-core-wire telegraph-proto",
-        not_itself: "openraft tracing",
+        not_itself: "openraft",
         not_at_all: "sled redb",
     },
     Rule {
         name: "raft-core-host",
-        uses: "raft-core raft-core-base raft-core-net raft-core-ops raft-core-redb raft-core-wire \
-               telegraph-proto",
+        uses: "raft-core raft-core-base raft-core-net raft-core-ops raft-core-redb raft-core-wire",
         not_itself: "openraft redb",
         not_at_all: "sled",
     },

@@ -13,7 +13,7 @@ struct Change<C, R> {
     reply: Option<R>,
 }
 
-pub(crate) fn of_change(
+pub fn of_change(
     change: &TypedAppliedCommand<impl Serialize, impl Serialize>,
 ) -> serde_json::Result<String> {
     let TypedAppliedCommand { position, time_unix_ms, command, reply, .. } = change;
@@ -34,7 +34,7 @@ pub(crate) fn of_command(
 
 /// Removes from JSON text all that some reader takes for the end of a line. Raw JSON from a caller
 /// can have the first two between its tokens, and the others occur only within strings.
-pub(crate) fn within_one_line(json: String) -> String {
+pub fn within_one_line(json: String) -> String {
     let breaks = [
         ('\n', " "),
         ('\r', " "),

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::ReadLevel;
-use raft_core_ops::admin::status::describe_all;
 use telegraph_proto::admin::KeyFlags;
 use tokio::time::{Instant, sleep};
 
+use crate::admin::status::describe_all;
 use crate::embedded::replica::Replica;
 
 /// Time for one attempt, and the longest pause between two.

@@ -7,7 +7,6 @@ use std::time::Duration;
 use raft_core::error::StrictModeError;
 use raft_core::membership::NodeId;
 use raft_core::{Node, ReadLevel};
-use raft_core_ops::life::service::{Answer, refused};
 use telegraph_proto::admin::inspection_service_server::{
     InspectionService, InspectionServiceServer,
 };
@@ -18,6 +17,7 @@ use tonic::{Request, Response, Status};
 
 use crate::embedded::inspection::{Inspector, Lines, Subject};
 use crate::embedded::replica::{QUORUM_TIMEOUT, Replica};
+use crate::life::service::{Answer, refused};
 
 /// Time for which the switch to strict mode is awaited, which may sort all tables again.
 pub(crate) const SORT_TIMEOUT: Duration = Duration::from_mins(1);

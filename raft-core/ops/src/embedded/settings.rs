@@ -20,6 +20,7 @@ const GROUP: &str = "raft-core";
 /// your clap arguments, or build them in code:
 ///
 /// ```
+/// # use raft_core_ops as raft_core_host;
 /// let settings = raft_core_host::embedded::Settings::default()
 ///     .set("data-dir", "/var/lib/ledger/raft")
 ///     .set("bootstrap-expect", "3")

@@ -2,17 +2,15 @@
 
 use std::process::ExitCode;
 
-use raft_core_ops::admin::membership::name;
-use raft_core_ops::admin::observations::HOLD;
-use raft_core_ops::admin::overview::{behind, is_ready, problems, role, voters};
-use raft_core_ops::cli::output::{
-    self, check_line, line, member_as_json, quorum_as_json, readiness_code,
-};
-use raft_core_ops::program::Program;
 use serde_json::json;
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus};
 
+use crate::admin::membership::name;
+use crate::admin::observations::HOLD;
+use crate::admin::overview::{behind, is_ready, problems, role, voters};
+use crate::cli::output::{self, check_line, line, member_as_json, quorum_as_json, readiness_code};
 use crate::embedded::replica::readiness;
+use crate::program::Program;
 
 pub(super) fn print_health(status: &ManagerStatus, only_live: bool, as_json: bool) -> ExitCode {
     let ready = readiness(&status.checks);

@@ -8,20 +8,20 @@ use clap::{ArgMatches, Args, value_parser};
 use raft_core::membership::Member;
 use raft_core::{Config, Tls};
 use raft_core_net::everywhere;
-use raft_core_ops::backup::plan::BackupPlan;
-use raft_core_ops::backup::schedule::BackupSchedule;
-use raft_core_ops::cli::assembly::{HostFlag, RAFT_PORT, Sources, assembly, host_name};
-use raft_core_ops::program::Program;
 use telegraph_proto::admin::KeyFlags;
 
+use crate::backup::plan::BackupPlan;
+use crate::backup::schedule::BackupSchedule;
+use crate::cli::assembly::{HostFlag, RAFT_PORT, Sources, assembly, host_name};
 use crate::embedded::error::{WrongSettings, require};
 use crate::embedded::switches::{BACKUP_LOG_EVERY, BACKUP_RECIPIENTS, BACKUP_URL, SERVER_NAME};
+use crate::program::Program;
 
 /// The data directory, unless another one is given.
 const DATA_DIR: &str = "data";
 
 /// The flags with which a program runs a node, apart from the switches.
-pub(crate) trait ServeFlags: Args {
+pub trait ServeFlags: Args {
     fn cluster(&self) -> &ClusterFlags;
 
     /// Checks the settings of the HTTP API, if there is one, and returns its address.
@@ -38,14 +38,14 @@ pub(crate) trait ServeFlags: Args {
 
 #[derive(Clone, Debug, Args)]
 #[group(skip)]
-pub(crate) struct DataDir {
+pub struct DataDir {
     /// Directory with all data of the node [default: data].
     #[arg(long, value_name = "DIR")]
-    pub(crate) data_dir: Option<PathBuf>,
+    pub data_dir: Option<PathBuf>,
 }
 
 impl DataDir {
-    pub(crate) fn path(&self) -> PathBuf {
+    pub fn path(&self) -> PathBuf {
         self.data_dir.clone().unwrap_or_else(|| DATA_DIR.into())
     }
 }
@@ -53,9 +53,9 @@ impl DataDir {
 #[derive(Clone, Debug, Args)]
 #[group(skip)]
 #[command(next_help_heading = "Cluster")]
-pub(crate) struct NodeSettings {
+pub struct NodeSettings {
     #[command(flatten)]
-    pub(crate) data: DataDir,
+    pub data: DataDir,
     /// Name of this node. A node with an empty directory replaces the member of its name [default:
     /// the host name].
     #[arg(long)]
@@ -115,12 +115,12 @@ impl Credentials {
 
 #[derive(Clone, Debug, Args)]
 #[group(skip)]
-pub(crate) struct ClusterFlags {
+pub struct ClusterFlags {
     /// Run a single node for development, without TLS.
     #[arg(long)]
-    pub(crate) dev: bool,
+    pub dev: bool,
     #[command(flatten)]
-    pub(crate) node: NodeSettings,
+    pub node: NodeSettings,
     /// Time for which a node that is asked to stop goes on while the quorum needs it.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration)]
     pub(crate) stop_wait: Duration,
@@ -136,7 +136,7 @@ pub(crate) struct ClusterFlags {
     /// Shortest time for which each of the --idempotency-keys is kept. A longer one lowers the rate
     /// of new keys [default: 1h].
     #[arg(long, value_name = "TIME", value_parser = duration, help_heading = "Limits")]
-    pub(crate) idempotency_ttl: Option<Duration>,
+    pub idempotency_ttl: Option<Duration>,
     /// Directory for scheduled backups. Each node needs its own.
     #[arg(long, value_name = "DIR", help_heading = "Backups")]
     pub(crate) backup_dir: Option<PathBuf>,
@@ -209,7 +209,7 @@ impl ClusterFlags {
         })
     }
 
-    pub(crate) fn tls(
+    pub fn tls(
         &self,
         program: Program,
         switches: &ArgMatches,
@@ -221,7 +221,7 @@ impl ClusterFlags {
     }
 
     /// Returns the limits of idempotency keys that these flags ask for.
-    pub(crate) fn key_flags(&self) -> Option<KeyFlags> {
+    pub fn key_flags(&self) -> Option<KeyFlags> {
         let ttl = self.idempotency_ttl.unwrap_or(Duration::from_hours(1));
         let ttl_seconds = ttl.as_secs() + u64::from(ttl.subsec_nanos() > 0);
         Some(KeyFlags { keys: self.idempotency_keys?, ttl_seconds })
@@ -251,17 +251,17 @@ impl ClusterFlags {
     }
 }
 
-pub(crate) fn duration(text: &str) -> Result<Duration, &'static str> {
+pub fn duration(text: &str) -> Result<Duration, &'static str> {
     let time =
         raft_core_base::input::duration(text).filter(|it| *it <= Duration::from_hours(366 * 24));
     time.ok_or("expected a time of up to a year, such as 250ms, 15s, 10min or 30d")
 }
 
-pub(crate) fn count(text: &str) -> Result<usize, &'static str> {
+pub fn count(text: &str) -> Result<usize, &'static str> {
     text.trim().parse().ok().filter(|count| *count > 0).ok_or("expected a number above zero")
 }
 
-pub(crate) fn address<const PORT: u16>(text: &str) -> Result<SocketAddr, &'static str> {
+pub fn address<const PORT: u16>(text: &str) -> Result<SocketAddr, &'static str> {
     raft_core_base::input::socket_address(text, PORT)
         .ok_or("expected an IP address, such as 0.0.0.0:8000")
 }

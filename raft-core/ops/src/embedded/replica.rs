@@ -6,23 +6,23 @@ use std::time::Duration;
 
 use raft_core::{Config, Node};
 use raft_core_base::metrics::Page;
-use raft_core_ops::admin::observations;
-use raft_core_ops::backup::plan::BackupPlan;
-use raft_core_ops::backup::request::noted_backup;
-use raft_core_ops::life::Life;
-use raft_core_ops::life::service::Served;
-use raft_core_ops::program::Program;
 use telegraph_proto::admin::{Check, KeyFlags, ManagerStatus};
 
+use crate::admin::observations;
+use crate::backup::plan::BackupPlan;
+use crate::backup::request::noted_backup;
 use crate::embedded::hooks::HOOKS;
+use crate::life::Life;
+use crate::life::service::Served;
+use crate::program::Program;
 
 /// Time in which a quorum should answer, also across an election.
 pub(super) const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(crate) struct Replica {
+pub struct Replica {
     life: Arc<Life>,
     /// The limits of idempotency keys that this node's flags ask for.
-    pub(crate) key_flags: Option<KeyFlags>,
+    pub key_flags: Option<KeyFlags>,
 }
 
 impl Deref for Replica {
@@ -44,7 +44,7 @@ impl Served for Replica {
 }
 
 impl Replica {
-    pub(crate) fn new(
+    pub fn new(
         node: Node,
         program: Program,
         config: &Config,
@@ -56,7 +56,7 @@ impl Replica {
     }
 
     /// Returns the metrics of the node and its backups, followed by the program's own.
-    pub(crate) fn metrics(&self, add_own: impl FnOnce(&mut Page)) -> String {
+    pub fn metrics(&self, add_own: impl FnOnce(&mut Page)) -> String {
         let mut page = Page::new("host_");
         self.backups.expose(&self.node, &mut page);
         if let Some(newest) = noted_backup(&self.data_dir).max(self.backups.newest()) {
@@ -68,24 +68,24 @@ impl Replica {
         self.node_metrics() + &page.finish()
     }
 
-    pub(crate) fn describe(&self) -> ManagerStatus {
+    pub fn describe(&self) -> ManagerStatus {
         let mut status = self.life.describe();
         status.observations.extend(self.other_key_limits());
         ManagerStatus { key_flags: self.key_flags, ..status }
     }
 
     /// Fails with the reason while a restored cluster takes no writes.
-    pub(crate) fn takes_writes(&self) -> Result<(), String> {
+    pub fn takes_writes(&self) -> Result<(), String> {
         observations::hold(&self.node, self.program).map_or(Ok(()), |hold| Err(hold.detail))
     }
 
     /// Fails with the reasons unless the node passes its checks.
-    pub(crate) fn readiness(&self) -> Result<(), String> {
+    pub fn readiness(&self) -> Result<(), String> {
         readiness(&self.checks())
     }
 
     /// Returns the limits of idempotency keys that are in force, unless they are the defaults.
-    pub(crate) fn key_limits(&self) -> Option<KeyFlags> {
+    pub fn key_limits(&self) -> Option<KeyFlags> {
         let limits = self.node.key_limits()?;
         Some(KeyFlags { keys: limits.keys, ttl_seconds: limits.keep_for.as_secs() })
     }

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-use raft_core_ops::backup::moment::MOMENT;
-use raft_core_ops::cli::assembly::spelling_in_use;
-use raft_core_ops::cli::variables;
-use raft_core_ops::commands::{ACTION, BACKUPS_PATH};
 use toml::Value;
 
+use crate::backup::moment::MOMENT;
+use crate::cli::assembly::spelling_in_use;
+use crate::cli::variables;
+use crate::commands::{ACTION, BACKUPS_PATH};
 use crate::embedded::commands::IGNORED;
 use crate::embedded::error::WrongSettings;
 
@@ -21,10 +21,7 @@ use crate::embedded::error::WrongSettings;
 pub(super) type Defaults = BTreeMap<String, Vec<OsString>>;
 
 /// Parses the arguments of a program that has `serve`, and gives it the flag `--config`.
-pub(crate) fn parse_with_file(
-    command: Command,
-    arguments: &[OsString],
-) -> anyhow::Result<ArgMatches> {
+pub fn parse_with_file(command: Command, arguments: &[OsString]) -> anyhow::Result<ArgMatches> {
     let name = command.get_name().to_owned();
     let config = Arg::new("config").long("config").env(variable(&name, "config")).global(true);
     let help = "TOML file whose keys are the flags of `serve`. Variables and flags override it";

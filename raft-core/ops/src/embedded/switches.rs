@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command};
-use raft_core_ops::cli::duration;
 
-pub(crate) struct Switch {
-    pub(crate) long: &'static str,
-    pub(crate) heading: &'static str,
-    pub(crate) help: &'static str,
+use crate::cli::duration;
+
+pub struct Switch {
+    pub long: &'static str,
+    pub heading: &'static str,
+    pub help: &'static str,
 }
 
 pub(crate) const NEVER_VOTES: Switch = Switch {
@@ -54,7 +55,7 @@ pub(crate) const BACKUP_LOG_EVERY: Switch = Switch {
            moment between the backups",
 };
 
-pub(crate) const SERVER_NAME: Switch = Switch {
+pub const SERVER_NAME: Switch = Switch {
     long: "server-name",
     heading: "Security",
     help: "DNS name that the certificates of all nodes have [default: the program's name]",
@@ -75,19 +76,19 @@ pub(crate) const KEEP_REPLY_BYTES: Switch = Switch {
 };
 
 impl Switch {
-    pub(crate) fn number(&self, flags: &ArgMatches) -> Option<u32> {
+    pub fn number(&self, flags: &ArgMatches) -> Option<u32> {
         flags.try_get_one(&self.id()).ok()?.copied()
     }
 
-    pub(crate) fn time(&self, flags: &ArgMatches) -> Option<Duration> {
+    pub fn time(&self, flags: &ArgMatches) -> Option<Duration> {
         flags.try_get_one(&self.id()).ok()?.copied()
     }
 
-    pub(crate) fn size(&self, flags: &ArgMatches) -> Option<u64> {
+    pub fn size(&self, flags: &ArgMatches) -> Option<u64> {
         flags.try_get_one(&self.id()).ok()?.copied()
     }
 
-    pub(crate) fn text<'a>(&self, flags: &'a ArgMatches) -> Option<&'a str> {
+    pub fn text<'a>(&self, flags: &'a ArgMatches) -> Option<&'a str> {
         Some(flags.try_get_one::<String>(&self.id()).ok()??.trim()).filter(|it| !it.is_empty())
     }
 
@@ -95,20 +96,20 @@ impl Switch {
         flags.try_get_many(&self.id()).into_iter().flatten().flatten().cloned().collect()
     }
 
-    pub(crate) fn boolean_arg(&self) -> Arg {
+    pub fn boolean_arg(&self) -> Arg {
         let flag = self.arg().value_name("BOOLEAN").num_args(0..=1).default_missing_value("true");
         flag.value_parser(BoolishValueParser::new()).hide_possible_values(true)
     }
 
-    pub(crate) fn size_arg(&self) -> Arg {
+    pub fn size_arg(&self) -> Arg {
         self.arg().value_name("SIZE").value_parser(size)
     }
 
-    pub(crate) fn arg(&self) -> Arg {
+    pub fn arg(&self) -> Arg {
         Arg::new(self.id()).long(self.long).help(self.help).help_heading(self.heading)
     }
 
-    pub(crate) fn is_on(&self, flags: &ArgMatches) -> bool {
+    pub fn is_on(&self, flags: &ArgMatches) -> bool {
         matches!(flags.try_get_one::<bool>(&self.id()), Ok(Some(true)))
     }
 
@@ -122,12 +123,12 @@ impl Switch {
     }
 }
 
-pub(crate) fn is_switch(flag: &Arg) -> bool {
+pub fn is_switch(flag: &Arg) -> bool {
     flag.get_id().as_str().starts_with("host:")
 }
 
 /// Returns the switches of every node.
-pub(crate) fn common() -> Vec<Arg> {
+pub fn common() -> Vec<Arg> {
     vec![
         NEVER_VOTES.boolean_arg(),
         NO_FENCE.boolean_arg(),
@@ -142,7 +143,7 @@ pub(crate) fn common() -> Vec<Arg> {
 }
 
 /// Adds the flags whose names are free.
-pub(crate) fn add_if_free(mut command: Command, flags: Vec<Arg>) -> Command {
+pub fn add_if_free(mut command: Command, flags: Vec<Arg>) -> Command {
     for flag in flags {
         if command.get_arguments().all(|taken| taken.get_long() != flag.get_long()) {
             command = command.arg(flag);

@@ -5,9 +5,10 @@ use std::io::{Write as _, stderr};
 use std::process::ExitCode;
 
 use raft_core::error::{StartError, StopReason};
-use raft_core_ops::admin::query::is_unreachable;
-use raft_core_ops::program::DAMAGED_DATA;
 use telegraph_proto::diagnosis::with_causes;
+
+use crate::admin::query::is_unreachable;
+use crate::program::DAMAGED_DATA;
 
 /// The reason why a node did not start, or has ended. Its text includes all causes.
 pub struct Error(pub(super) anyhow::Error);
@@ -15,12 +16,12 @@ pub struct Error(pub(super) anyhow::Error);
 /// Error of settings that cannot work, for which the program ends with code 2.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct WrongSettings(pub(crate) String);
+pub struct WrongSettings(pub String);
 
 /// End of a node whose directory is ready for a new member.
 #[derive(Debug, thiserror::Error)]
 #[error("this node was replaced; start it again, and it joins without its old data")]
-pub(crate) struct Replaced;
+pub struct Replaced;
 
 impl Error {
     /// Returns the code with which a hosted service would end: 2 for wrong settings or a store that
@@ -47,12 +48,12 @@ impl fmt::Debug for Error {
 
 impl std::error::Error for Error {}
 
-pub(crate) fn require(holds: bool, otherwise: &str) -> Result<(), WrongSettings> {
+pub fn require(holds: bool, otherwise: &str) -> Result<(), WrongSettings> {
     holds.then_some(()).ok_or_else(|| WrongSettings(otherwise.into()))
 }
 
 /// Prints the failure of the program `name`, and returns its exit code.
-pub(crate) fn report(name: &str, error: &anyhow::Error) -> ExitCode {
+pub fn report(name: &str, error: &anyhow::Error) -> ExitCode {
     if let Some(usage) = error.downcast_ref::<clap::Error>() {
         let _ = usage.print();
         return ExitCode::from(if usage.use_stderr() { 2 } else { 0 });

@@ -13,10 +13,9 @@ use raft_core::command::{Handle, Protocol};
 use raft_core::error::StartError;
 use raft_core::offline::contents::BackupContents;
 use raft_core::{Node, NodeBuilder, Position};
-use raft_core_ops::backup::catalogue::{Content, ReadContent};
-use raft_core_ops::backup::trial::{self, Trial};
-use raft_core_ops::program::Program;
 
+use crate::backup::catalogue::{Content, ReadContent};
+use crate::backup::trial::{self, Trial};
 use crate::embedded::apart;
 use crate::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
 use crate::embedded::error::{Error, report};
@@ -28,6 +27,7 @@ use crate::embedded::particulars::{self, content_of};
 use crate::embedded::running::Running;
 use crate::embedded::settings::{Settings, all_flags, is_setting};
 use crate::embedded::sources::{Defaults, Sources, warn_of_typos};
+use crate::program::Program;
 
 const UNTYPED: &str = "this program cannot print its commands, because it does not call \
                        `Operator::with_protocol`";

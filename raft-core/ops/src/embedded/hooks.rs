@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use raft_core::offline::error::OfflineError;
 use raft_core::offline::rejoin;
-use raft_core_ops::backup::schedule::Notice;
-use raft_core_ops::life::act::{Act, BEGUN};
-use raft_core_ops::life::{Event, Hooks};
 use tonic::Status;
 
+use crate::backup::schedule::Notice;
 use crate::embedded::particulars::MACHINE_FILES;
+use crate::life::act::{Act, BEGUN};
+use crate::life::{Event, Hooks};
 
 /// Target of the lines about an operator's acts.
-pub(crate) const ADMIN_TARGET: &str = "raft_core_host::admin";
+pub const ADMIN_TARGET: &str = "raft_core_host::admin";
 
 /// Maximum time for the node to stop, in which tables flush their write buffer.
 const STOP_TIMEOUT: Duration = Duration::from_mins(2);

@@ -8,17 +8,13 @@ use clap::ArgMatches;
 use futures_util::FutureExt as _;
 use raft_core::error::{StartError, StopReason};
 use raft_core::{Config, Node, NodeBuilder};
-use raft_core_ops::backup::plan::BackupPlan;
-use raft_core_ops::life::End;
-use raft_core_ops::life::service::Admin;
-use raft_core_ops::life::start::Starting;
-use raft_core_ops::program::Program;
 use tokio::sync::OnceCell;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tokio_util::sync::DropGuard;
 use tonic::service::Routes;
 
+use crate::backup::plan::BackupPlan;
 use crate::embedded::admin::Additions;
 use crate::embedded::error::{Replaced, WrongSettings, require};
 use crate::embedded::flags::{ClusterFlags, ServeFlags};
@@ -29,9 +25,13 @@ use crate::embedded::replica::Replica;
 use crate::embedded::switches::{
     KEEP_LOG_BYTES, KEEP_REPLY_BYTES, NEVER_VOTES, NO_FENCE, WAIT_FOR_RESTORE,
 };
+use crate::life::End;
+use crate::life::service::Admin;
+use crate::life::start::Starting;
+use crate::program::Program;
 
 /// Settings that are known to fit together.
-pub(crate) struct Launch<'a> {
+pub struct Launch<'a> {
     config: Config,
     program: Program,
     cluster: &'a ClusterFlags,
@@ -40,16 +40,16 @@ pub(crate) struct Launch<'a> {
 }
 
 /// A node that runs the application's state machine.
-pub(crate) struct Started<T> {
-    pub(crate) node: Node,
-    pub(crate) inspector: Inspector,
+pub struct Started<T> {
+    pub node: Node,
+    pub inspector: Inspector,
     /// What the program needs to serve its callers.
-    pub(crate) own: T,
+    pub own: T,
 }
 
 /// Dropping it ends the tasks, and the node halts with its last handle.
-pub(crate) struct Launched {
-    pub(crate) replica: Arc<Replica>,
+pub struct Launched {
+    pub replica: Arc<Replica>,
     stop_wait: Duration,
     has_lingered: OnceCell<()>,
     _tasks: DropGuard,
@@ -57,7 +57,7 @@ pub(crate) struct Launched {
 
 impl<'a> Launch<'a> {
     /// Checks all settings, and changes no data.
-    pub(crate) fn new(
+    pub fn new(
         program: Program,
         flags: &'a impl ServeFlags,
         switches: &'a ArgMatches,
@@ -74,7 +74,7 @@ impl<'a> Launch<'a> {
         Ok(Launch { config, program, cluster, switches, backups })
     }
 
-    pub(crate) async fn start<T, F: Future<Output = Result<Started<T>, StartError>>>(
+    pub async fn start<T, F: Future<Output = Result<Started<T>, StartError>>>(
         &self,
         start: impl FnOnce(NodeBuilder) -> F,
     ) -> anyhow::Result<(Launched, T)> {
@@ -122,7 +122,7 @@ impl<'a> Launch<'a> {
 impl Launched {
     /// Goes on while the quorum needs this node, for at most `--stop-wait`. All calls share one
     /// wait.
-    pub(crate) async fn linger(&self, on_wait: fn()) {
+    pub async fn linger(&self, on_wait: fn()) {
         let replica = &self.replica;
         let describe = || replica.describe();
         let wait = || async {
@@ -137,7 +137,7 @@ impl Launched {
 
     /// Stops the node, and returns its failure if it had one. After [`Replaced`], the next start
     /// joins the cluster again.
-    pub(crate) async fn stop(&self) -> anyhow::Result<()> {
+    pub async fn stop(&self) -> anyhow::Result<()> {
         let replica = &self.replica;
         // Neither this stop nor an earlier one may be taken for a failure.
         let failure = replica.end().filter(|_| !replica.tasks.stop.is_cancelled());

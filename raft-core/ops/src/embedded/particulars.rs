@@ -6,19 +6,19 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use raft_core::Config;
 use raft_core::command::schema::Types;
 use raft_core::offline::contents::BackupContents;
-use raft_core_ops::backup::catalogue::{Content, ReadContent};
-use raft_core_ops::backup::reach::Locations;
-use raft_core_ops::cli::output::warning;
-use raft_core_ops::commands::particulars::{Destination, NewNode, Particulars, Target};
-use raft_core_ops::program::Program;
 
+use crate::backup::catalogue::{Content, ReadContent};
+use crate::backup::reach::Locations;
+use crate::cli::output::warning;
+use crate::commands::particulars::{Destination, NewNode, Particulars, Target};
 use crate::embedded::flags::{DataDir, ServeFlags};
 use crate::embedded::switches::{self, BACKUP_LOG_EVERY, BACKUP_URL};
+use crate::program::Program;
 
 /// Files that a state machine keeps in the data directory.
 pub(crate) const MACHINE_FILES: [&str; 2] = ["tables.redb", "tables.damaged"];
 
-pub(crate) fn program(name: &'static str) -> Program {
+pub fn program(name: &'static str) -> Program {
     Program {
         name,
         command: name,
@@ -36,14 +36,14 @@ pub(crate) fn program(name: &'static str) -> Program {
 }
 
 /// Describes a backup for the operator of a service with these types.
-pub(crate) fn content_of(backup: BackupContents, types: Option<Types>) -> anyhow::Result<Content> {
+pub fn content_of(backup: BackupContents, types: Option<Types>) -> anyhow::Result<Content> {
     if types.is_some_and(|types| !backup.fits(&types)) {
         return Ok(Content::Foreign("it does not have the types of this program".into()));
     }
     Content::of_any_service(backup)
 }
 
-pub(crate) fn of(program: Program, content: ReadContent) -> Particulars {
+pub fn of(program: Program, content: ReadContent) -> Particulars {
     Particulars {
         program,
         machine_files: &MACHINE_FILES,
@@ -58,7 +58,7 @@ pub(crate) fn of(program: Program, content: ReadContent) -> Particulars {
 }
 
 #[derive(Args)]
-pub(crate) struct TargetArgs {
+pub struct TargetArgs {
     #[command(flatten)]
     data: DataDir,
     /// Print the result as JSON.
@@ -77,7 +77,7 @@ impl Target for TargetArgs {
 }
 
 /// All settings of a node, including the switches, which have no fields.
-pub(crate) struct NodeArgs<F> {
+pub struct NodeArgs<F> {
     pub(super) flags: F,
     pub(super) switches: ArgMatches,
 }

@@ -3,12 +3,13 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use raft_core_ops::certs::Files;
-use raft_core_ops::commands::certs::{client, print_recipients, renew, rotate};
-use raft_core_ops::program::Program;
+
+use crate::certs::Files;
+use crate::commands::certs::{client, print_recipients, renew, rotate};
+use crate::program::Program;
 
 #[derive(Subcommand)]
-pub(crate) enum CertsCommand {
+pub enum CertsCommand {
     /// Create a private CA and the certificate that all nodes share. No file is overwritten.
     Init(Issue),
     /// Replace the nodes' certificate. It keeps its names, and gains those of --host.
@@ -29,14 +30,14 @@ pub(crate) enum CertsCommand {
 }
 
 #[derive(Args)]
-pub(crate) struct Directory {
+pub struct Directory {
     /// Directory of ca.pem, ca.key, node.pem and node.key.
     #[arg(long, value_name = "CERTS", default_value = "certs")]
     dir: PathBuf,
 }
 
 #[derive(Args)]
-pub(crate) struct Issue {
+pub struct Issue {
     #[command(flatten)]
     files: Directory,
     /// Host names or IP addresses that callers use, besides localhost and the program's name.

@@ -9,24 +9,24 @@ use futures_util::StreamExt as _;
 use raft_core::Position;
 use raft_core::offline::backup::verify_backup;
 use raft_core::offline::contents::BackupContents;
-use raft_core_ops::admin::query::{ANSWER_TIMEOUT, LocalNode, refusal};
-use raft_core_ops::backup::catalogue::{Content, ReadContent};
-use raft_core_ops::backup::moment::{MOMENT, MomentFlags, PAST};
-use raft_core_ops::backup::rewind::Rewound;
-use raft_core_ops::backup::source::{IdentityFlag, PlainFile, room_for_copy};
-use raft_core_ops::cli::output::warning;
-use raft_core_ops::program::Program;
 use telegraph_proto::admin::inspection_service_client::InspectionServiceClient;
 use telegraph_proto::admin::{ReadLogRequest, ReadStateRequest};
 use tokio::task::spawn_blocking;
 
+use crate::admin::query::{ANSWER_TIMEOUT, LocalNode, refusal};
+use crate::backup::catalogue::{Content, ReadContent};
+use crate::backup::moment::{MOMENT, MomentFlags, PAST};
+use crate::backup::rewind::Rewound;
+use crate::backup::source::{IdentityFlag, PlainFile, room_for_copy};
+use crate::cli::output::warning;
 use crate::embedded::flags::DataDir;
 use crate::embedded::inspection::{Lines, Subject};
+use crate::program::Program;
 
 #[derive(Args)]
 #[command(mut_group(MOMENT, |it| it.requires("backup")))]
 #[command(mut_arg(PAST, |it| it.requires("backup")))]
-pub(crate) struct BackupFlags {
+pub struct BackupFlags {
     /// Read this backup, directory or s3:// URL instead of the running node. That needs room in
     /// TMPDIR.
     #[arg(long, value_name = "BACKUP_FILE")]
@@ -39,12 +39,12 @@ pub(crate) struct BackupFlags {
 
 impl BackupFlags {
     /// Returns the directory for temporary copies.
-    pub(crate) fn room(&self) -> PathBuf {
+    pub fn room(&self) -> PathBuf {
         room_for_copy(&self.backup.clone().unwrap_or_default())
     }
 
     /// Returns the state that these flags choose, if they name a backup.
-    pub(crate) async fn open(&self, content: ReadContent) -> anyhow::Result<Option<PlainFile>> {
+    pub async fn open(&self, content: ReadContent) -> anyhow::Result<Option<PlainFile>> {
         let Some(source) = &self.backup else { return Ok(None) };
         let identity = self.identity.read(source)?;
         let rewound = Rewound::of(source, self.moment, identity, &self.room()).await?;
@@ -65,23 +65,23 @@ impl BackupFlags {
 }
 
 #[derive(Args)]
-pub(crate) struct LogArgs {
+pub struct LogArgs {
     /// Begin after this position, such as T2-I434.
     #[arg(long, value_name = "POSITION")]
-    pub(crate) after: Option<Position>,
+    pub after: Option<Position>,
     /// Do not apply the backup, as after a panic in `apply`. There are no replies then, and a
     /// command appears again for each retry.
     #[arg(long, requires = "backup")]
     proposed: bool,
     #[command(flatten)]
-    pub(crate) backup: BackupFlags,
+    pub backup: BackupFlags,
     #[command(flatten)]
     data: DataDir,
 }
 
 impl LogArgs {
     /// Prints the log, unless that needs a backup to be applied, which it then returns.
-    pub(crate) async fn print(
+    pub async fn print(
         &self,
         program: Program,
         content: ReadContent,
@@ -102,7 +102,7 @@ impl LogArgs {
     }
 }
 
-pub(crate) async fn show_running(
+pub async fn show_running(
     program: Program,
     data: &DataDir,
     subject: Subject,
@@ -120,7 +120,7 @@ pub(crate) async fn show_running(
     print(program, lines.await?.boxed()).await
 }
 
-pub(crate) async fn print(program: Program, mut lines: Lines) -> anyhow::Result<()> {
+pub async fn print(program: Program, mut lines: Lines) -> anyhow::Result<()> {
     while let Some(chunk) = lines.next().await {
         let text = chunk.map_err(|status| refusal(program, &status))?.text;
         match spawn_blocking(move || stdout().write_all(&text)).await? {

@@ -1,19 +1,19 @@
 //! `upgrade`: the steps that turn on what an older raft-core could not apply.
 
 use clap::Subcommand;
-use raft_core_ops::cli::confirmation::Confirmation;
-use raft_core_ops::cli::output::result;
-use raft_core_ops::commands::particulars::Target as _;
-use raft_core_ops::program::Program;
 use serde_json::json;
 use telegraph_proto::admin::FinishUpgradeRequest;
 use telegraph_proto::admin::upgrade_service_client::UpgradeServiceClient;
 
+use crate::cli::confirmation::Confirmation;
+use crate::cli::output::result;
+use crate::commands::particulars::Target as _;
 use crate::embedded::admin::SORT_TIMEOUT;
 use crate::embedded::particulars::TargetArgs;
+use crate::program::Program;
 
 #[derive(Subcommand)]
-pub(crate) enum UpgradeCommand {
+pub enum UpgradeCommand {
     /// Let idempotency keys outlast outages, and refuse other requests under them. A leader of this
     /// release does that by itself.
     Finish(TargetArgs),

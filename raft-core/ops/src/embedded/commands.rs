@@ -4,27 +4,27 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, Command, Subcommand};
-use raft_core_ops::backup::trial::Load;
-use raft_core_ops::commands::member::MemberCommand;
-use raft_core_ops::commands::particulars::{Particulars, Target as _};
-use raft_core_ops::doctor::running::State;
-use raft_core_ops::{commands, doctor};
 
+use crate::backup::trial::Load;
+use crate::commands::member::MemberCommand;
+use crate::commands::particulars::{Particulars, Target as _};
+use crate::doctor::running::State;
 use crate::embedded::certs::CertsCommand;
 use crate::embedded::flags::ServeFlags;
 use crate::embedded::particulars::{NodeArgs, TargetArgs};
 use crate::embedded::status;
 use crate::embedded::switches::add_if_free;
 use crate::embedded::upgrade::UpgradeCommand;
+use crate::{commands, doctor};
 
 /// The commands that take all settings of a node.
-pub(crate) const WITH_SETTINGS: [&str; 3] = ["doctor", "restore", "recover"];
+pub const WITH_SETTINGS: [&str; 3] = ["doctor", "restore", "recover"];
 
 /// Beginning of the id of a flag that is accepted and has no effect.
 pub(super) const IGNORED: &str = "ignored:";
 
 #[derive(Subcommand)]
-pub(crate) enum CommonCommand<F: ServeFlags> {
+pub enum CommonCommand<F: ServeFlags> {
     /// Create and renew the certificates of the nodes and of remote clients.
     #[command(subcommand)]
     Certs(CertsCommand),
@@ -58,7 +58,7 @@ pub(crate) enum CommonCommand<F: ServeFlags> {
 }
 
 impl<F: ServeFlags> CommonCommand<F> {
-    pub(crate) async fn run(self, of: &Particulars, load: Load<'_>) -> anyhow::Result<ExitCode> {
+    pub async fn run(self, of: &Particulars, load: Load<'_>) -> anyhow::Result<ExitCode> {
         let program = of.program;
         match self {
             Self::Certs(command) => command.run(program)?,
@@ -87,7 +87,7 @@ impl<F: ServeFlags> CommonCommand<F> {
 
 /// Lets a command ignore the application's flags of `serve`, so that an operator can copy the whole
 /// line of a node.
-pub(crate) fn ignoring_flags_of(serve: &Command, command: Command) -> Command {
+pub fn ignoring_flags_of(serve: &Command, command: Command) -> Command {
     let local = serve.get_arguments().filter(|flag| !flag.is_global_set());
     // A program may have given these names another meaning in `serve` alone.
     let local =
@@ -96,7 +96,7 @@ pub(crate) fn ignoring_flags_of(serve: &Command, command: Command) -> Command {
 }
 
 /// Returns a flag that takes what this one takes, and has no effect.
-pub(crate) fn ignored(flag: &Arg) -> Option<Arg> {
+pub fn ignored(flag: &Arg) -> Option<Arg> {
     let long = flag.get_long()?.to_owned();
     let copy = Arg::new(format!("{IGNORED}{long}")).long(long).short(flag.get_short()).hide(true);
     if !flag.get_action().takes_values() {

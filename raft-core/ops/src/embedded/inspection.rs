@@ -26,21 +26,21 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// Time after which a reader that takes nothing is given up. It keeps old rows from being freed.
 const READER_TIMEOUT: Duration = Duration::from_mins(5);
 
-pub(crate) enum Subject {
+pub enum Subject {
     Log { after: Option<Position> },
     State { table: Option<String> },
 }
 
 /// The output. If it is incomplete, its last item is an error.
-pub(crate) type Lines = BoxStream<'static, Result<JsonChunk, Status>>;
+pub type Lines = BoxStream<'static, Result<JsonChunk, Status>>;
 
 /// Reads a running node, without its types.
-pub(crate) type Inspector = Arc<dyn Fn(Subject) -> Lines + Send + Sync>;
+pub type Inspector = Arc<dyn Fn(Subject) -> Lines + Send + Sync>;
 
 struct Pipe(mpsc::Sender<JsonChunk>);
 
 /// Returns the commands of a backup as they were proposed, without running `apply`.
-pub(crate) fn proposals<P: Protocol>(mut backup: BackupContents, after: Option<Position>) -> Lines {
+pub fn proposals<P: Protocol>(mut backup: BackupContents, after: Option<Position>) -> Lines {
     lines_of(move |to| {
         while let Some((position, entry)) = backup.next_proposal()? {
             if Some(position) <= after {
@@ -60,7 +60,7 @@ pub(crate) fn proposals<P: Protocol>(mut backup: BackupContents, after: Option<P
 }
 
 /// Writes the commands that the node has applied by now.
-pub(crate) fn write_log<P: Protocol>(
+pub fn write_log<P: Protocol>(
     handle: &Handle<P>,
     after: Option<Position>,
     to: &mut dyn Write,
@@ -96,7 +96,7 @@ fn unreadable(position: Position, error: impl ToString) -> String {
 }
 
 /// Runs `write` on a blocking thread, no faster than its output is taken.
-pub(crate) fn lines_of(
+pub fn lines_of(
     write: impl FnOnce(&mut dyn Write) -> anyhow::Result<()> + Send + 'static,
 ) -> Lines {
     let (sender, mut chunks) = mpsc::channel(1);
