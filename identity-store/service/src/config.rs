@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use raft_core_net::{Limits, descriptors, everywhere};
-pub use raft_core_ops::backup::schedule::BackupSchedule;
+pub use raft_core_ops::backup::scheduler::plain_backups::BackupSchedule;
 use serde::Deserialize;
 
 use crate::limits::limiter::LoginLimit;

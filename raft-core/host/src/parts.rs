@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use raft_core::error::StartError;
 use raft_core::offline::contents::BackupContents;
 use raft_core::{Node, NodeBuilder, Position};
-use raft_core_ops::backup::catalogue::ReadContent;
+use raft_core_ops::backup::restore::contents::ReadContent;
 use raft_core_ops::embedded::inspection::{Inspector, Lines, proposals};
 use raft_core_ops::embedded::launch::Started;
 use raft_core_ops::embedded::particulars::program;

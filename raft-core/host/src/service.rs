@@ -12,7 +12,7 @@ use raft_core::error::StartError;
 use raft_core::offline::contents::BackupContents;
 use raft_core::query::Queries;
 use raft_core::{NodeBuilder, TypedNode};
-use raft_core_ops::backup::catalogue::Content;
+use raft_core_ops::backup::restore::contents::Content;
 use raft_core_ops::embedded::inspection::{Inspector, Subject, lines_of, write_log};
 use raft_core_ops::embedded::particulars::content_of;
 #[cfg(feature = "tables")]

@@ -20,8 +20,8 @@ use std::process::ExitCode;
 use clap::Subcommand;
 use telegraph_proto::admin::change_request::Change;
 
-use crate::backup::source::IdentityFlag;
-use crate::backup::trial::Load;
+use crate::backup::restore::trial::Load;
+use crate::backup::store::input::IdentityFlag;
 use crate::commands::backup::BackupArgs;
 use crate::commands::member::ChangeArgs;
 use crate::commands::particulars::{Destination, Particulars, Target};

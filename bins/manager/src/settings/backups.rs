@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use raft_core_ops::backup::reach::Locations;
+use raft_core_ops::backup::restore::reach::Locations;
 use telegraph_service::BackupSchedule;
 
 use crate::settings::Settings;

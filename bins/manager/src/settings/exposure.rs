@@ -1,6 +1,6 @@
 //! The settings by which a manager faces people outside.
 
-use raft_core_ops::backup::plan::{BackupPlan, WrongPlan};
+use raft_core_ops::backup::scheduler::{BackupPlan, WrongPlan};
 use telegraph_service::ConfigError;
 use telegraph_service::exposure::Exposure;
 

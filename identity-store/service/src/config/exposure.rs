@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use raft_core_base::input::Host;
-use raft_core_ops::backup::schedule::BackupSchedule;
+use raft_core_ops::backup::scheduler::plain_backups::BackupSchedule;
 use raft_core_ops::cli::assembly::REST_PORT;
 use telegraph_proto::invitation::MAX_ENTRIES;
 

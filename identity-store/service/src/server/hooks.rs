@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_core_ops::backup::schedule::Notice;
+use raft_core_ops::backup::scheduler::plain_backups::Notice;
 use raft_core_ops::life::{ADMIN_SOCKET, Event, Hooks};
 
 use crate::admin::audit_log::record;

@@ -9,7 +9,7 @@ use identity_store::{Command, IdentityReader, IdentityStore};
 use raft_core::{Node, NodeBuilder};
 use raft_core_net::discovery::{DiscoveryError, DiscoveryReply, Responder};
 use raft_core_net::listen;
-use raft_core_ops::backup::plan::{BackupPlan, WrongPlan};
+use raft_core_ops::backup::scheduler::{BackupPlan, WrongPlan};
 use raft_core_ops::life::start::Starting;
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;

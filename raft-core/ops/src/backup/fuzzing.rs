@@ -4,13 +4,15 @@ use std::fs;
 
 use raft_core::offline::join::Moment;
 
-use crate::backup::choice::choose;
-use crate::backup::encryption::{Identity, Recipients};
-use crate::backup::history::History;
-use crate::backup::inventory::{BackupName, Inventory};
-use crate::backup::piece::is_surplus;
-use crate::backup::source::BUNDLE_MAGIC;
-use crate::backup::{bundle, ini, moment};
+use crate::backup::layout::choice::choose;
+use crate::backup::layout::history::History;
+use crate::backup::layout::names::{BackupName, Inventory};
+use crate::backup::layout::piece_names::is_surplus;
+use crate::backup::restore::bundle;
+use crate::backup::restore::moment;
+use crate::backup::store::encryption::{Identity, Recipients};
+use crate::backup::store::ini;
+use crate::backup::store::input::BUNDLE_MAGIC;
 
 /// Reads the names in a store, one on each line, and returns `true` if it has a backup. Retention
 /// deletes only listed backups of the same history, and never the newest one or its pieces.

@@ -1,5 +1,7 @@
 //! A backup on request, from a running or a stopped node.
 
+pub mod stream;
+
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,8 +24,8 @@ use tonic::transport::Channel;
 use tonic::{Status, Streaming};
 
 use crate::admin::socket::channel;
-use crate::backup::output::{Output, copy_verified};
-use crate::backup::stream::{Incoming, without_leader};
+use crate::backup::request::stream::{Incoming, without_leader};
+use crate::backup::store::output::{Output, copy_verified};
 use crate::program::Program;
 
 /// Empty file whose time is that of the last backup on request.

@@ -1,4 +1,19 @@
 //! Steps towards a new cluster from a backup, or from the data of one node.
+//!
+//! To restore a moment (`moment.rs`), `search.rs` finds a backup before it, and `point_in_time.rs`
+//! joins that with its pieces into an ordinary backup, once `pasts.rs` has found that they agree.
+//! `bundle.rs` carries these files to another machine. `contents.rs` says what a backup holds, and
+//! `trial.rs` loads it into a temporary node. Before a restore or a recovery, `reach.rs` says
+//! whether the archive has more.
+
+pub mod bundle;
+pub mod contents;
+pub mod moment;
+mod pasts;
+pub mod point_in_time;
+pub mod reach;
+pub(crate) mod search;
+pub mod trial;
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, lchown};

@@ -1,4 +1,17 @@
 //! A place that holds backups under names: a directory, or a prefix in a bucket.
+//!
+//! `directory.rs` and `s3.rs` know the two kinds of place. `input.rs` reads a backup, `output.rs`
+//! writes one, and both use `encryption.rs`. `transfer.rs` copies one between two machines.
+
+pub mod directory;
+pub mod encryption;
+#[cfg(any(feature = "fuzzing", feature = "s3"))]
+pub(super) mod ini;
+pub mod input;
+pub(crate) mod output;
+#[cfg(feature = "s3")]
+mod s3;
+pub mod transfer;
 
 use std::fs::{DirEntry, File};
 use std::io::{self, Read, Write};
@@ -8,10 +21,9 @@ use anyhow::{Context as _, Result};
 use raft_core_base::disk::{Disk as _, RealDisk};
 use tokio::task::spawn_blocking;
 
+use crate::backup::store::directory::is_attachment;
 #[cfg(feature = "s3")]
-use crate::backup::bucket::Bucket;
-use crate::backup::location::is_attachment;
-use crate::backup::{encryption, output};
+use crate::backup::store::s3::Bucket;
 
 /// Number of names that S3 deletes in one request.
 const DELETIONS: usize = 1000;

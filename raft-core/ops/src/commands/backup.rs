@@ -15,11 +15,11 @@ use telegraph_proto::admin::backup_schedule_service_client::BackupScheduleServic
 
 use crate::admin::query::refusal;
 use crate::admin::socket::AdminError;
-use crate::backup::encryption::Recipients;
-use crate::backup::location::is_backup;
-use crate::backup::output::Output;
-use crate::backup::plain;
+use crate::backup::layout::plaintext;
 use crate::backup::request::{Extent, Made, back_up, back_up_stopped};
+use crate::backup::store::directory::is_backup;
+use crate::backup::store::encryption::Recipients;
+use crate::backup::store::output::Output;
 use crate::cli::output::{result, warning};
 use crate::commands::particulars::{Particulars, Target};
 use crate::program::Program;
@@ -78,7 +78,7 @@ impl<T: Target> BackupArgs<T> {
         let recipients = Box::pin(choose_recipients(&backup_recipients, program, &target)).await?;
         let to = Output { file, recipients };
         if to.recipients.is_unset() && !to.is_standard() {
-            plain::check_file(&to.file).await?;
+            plaintext::check_file(&to.file).await?;
         }
         // An application's own log may go to standard output.
         let warn = if to.is_standard() { warning } else { warn_of_backup };

@@ -8,8 +8,8 @@ use clap::Args;
 use raft_core::Config;
 
 use crate::admin::query::{ANSWER_TIMEOUT, LocalNode};
-use crate::backup::catalogue::ReadContent;
-use crate::backup::reach::Locations;
+use crate::backup::restore::contents::ReadContent;
+use crate::backup::restore::reach::Locations;
 use crate::program::Program;
 
 #[derive(Debug)]

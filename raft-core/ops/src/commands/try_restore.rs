@@ -7,12 +7,12 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 
-use crate::backup::catalogue::{Backup, Content};
-use crate::backup::encryption::Identity;
-use crate::backup::moment::{MOMENT, MomentFlags, PAST};
-use crate::backup::rewind::Rewound;
-use crate::backup::source::room_for_copy;
-use crate::backup::trial::{self, Load};
+use crate::backup::restore::contents::{Backup, Content};
+use crate::backup::restore::moment::{MOMENT, MomentFlags, PAST};
+use crate::backup::restore::point_in_time::Rewound;
+use crate::backup::restore::trial::{self, Load};
+use crate::backup::store::encryption::Identity;
+use crate::backup::store::input::room_for_copy;
 use crate::cli::duration;
 use crate::cli::output::result;
 use crate::clock::{stamp, unix_ms};

@@ -9,7 +9,7 @@ use raft_core::offline::preflight::{certificate_expiry, disk_speed};
 use raft_core_base::disk::{Disk as _, RealDisk};
 use raft_core_net::descriptors;
 
-use crate::backup::location::backups_below;
+use crate::backup::store::directory::backups_below;
 use crate::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 use crate::doctor::system;
 use crate::program::Program;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Arg, ArgAction, Command, Subcommand};
 
-use crate::backup::trial::Load;
+use crate::backup::restore::trial::Load;
 use crate::commands::member::MemberCommand;
 use crate::commands::particulars::{Particulars, Target as _};
 use crate::doctor::running::State;

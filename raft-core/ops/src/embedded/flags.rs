@@ -10,8 +10,8 @@ use raft_core::{Config, Tls};
 use raft_core_net::everywhere;
 use telegraph_proto::admin::KeyFlags;
 
-use crate::backup::plan::BackupPlan;
-use crate::backup::schedule::BackupSchedule;
+use crate::backup::scheduler::BackupPlan;
+use crate::backup::scheduler::plain_backups::BackupSchedule;
 use crate::cli::assembly::{HostFlag, RAFT_PORT, Sources, assembly, host_name};
 use crate::embedded::error::{WrongSettings, require};
 use crate::embedded::switches::{BACKUP_LOG_EVERY, BACKUP_RECIPIENTS, BACKUP_URL, SERVER_NAME};

@@ -8,7 +8,7 @@ use raft_core::offline::error::OfflineError;
 use raft_core::offline::rejoin;
 use tonic::Status;
 
-use crate::backup::schedule::Notice;
+use crate::backup::scheduler::plain_backups::Notice;
 use crate::embedded::particulars::MACHINE_FILES;
 use crate::life::act::{Act, BEGUN};
 use crate::life::{Event, Hooks};

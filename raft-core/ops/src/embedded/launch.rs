@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use tokio_util::sync::DropGuard;
 use tonic::service::Routes;
 
-use crate::backup::plan::BackupPlan;
+use crate::backup::scheduler::BackupPlan;
 use crate::embedded::admin::Additions;
 use crate::embedded::error::{Replaced, WrongSettings, require};
 use crate::embedded::flags::{ClusterFlags, ServeFlags};

@@ -14,10 +14,10 @@ use telegraph_proto::admin::{ReadLogRequest, ReadStateRequest};
 use tokio::task::spawn_blocking;
 
 use crate::admin::query::{ANSWER_TIMEOUT, LocalNode, refusal};
-use crate::backup::catalogue::{Content, ReadContent};
-use crate::backup::moment::{MOMENT, MomentFlags, PAST};
-use crate::backup::rewind::Rewound;
-use crate::backup::source::{IdentityFlag, PlainFile, room_for_copy};
+use crate::backup::restore::contents::{Content, ReadContent};
+use crate::backup::restore::moment::{MOMENT, MomentFlags, PAST};
+use crate::backup::restore::point_in_time::Rewound;
+use crate::backup::store::input::{IdentityFlag, PlainFile, room_for_copy};
 use crate::cli::output::warning;
 use crate::embedded::flags::DataDir;
 use crate::embedded::inspection::{Lines, Subject};

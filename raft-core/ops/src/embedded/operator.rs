@@ -14,8 +14,8 @@ use raft_core::error::StartError;
 use raft_core::offline::contents::BackupContents;
 use raft_core::{Node, NodeBuilder, Position};
 
-use crate::backup::catalogue::{Content, ReadContent};
-use crate::backup::trial::{self, Trial};
+use crate::backup::restore::contents::{Content, ReadContent};
+use crate::backup::restore::trial::{self, Trial};
 use crate::embedded::apart;
 use crate::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
 use crate::embedded::error::{Error, report};

@@ -7,8 +7,8 @@ use raft_core::Config;
 use raft_core::command::schema::Types;
 use raft_core::offline::contents::BackupContents;
 
-use crate::backup::catalogue::{Content, ReadContent};
-use crate::backup::reach::Locations;
+use crate::backup::restore::contents::{Content, ReadContent};
+use crate::backup::restore::reach::Locations;
 use crate::cli::output::warning;
 use crate::commands::particulars::{Destination, NewNode, Particulars, Target};
 use crate::embedded::flags::{DataDir, ServeFlags};

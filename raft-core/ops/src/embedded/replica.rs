@@ -9,8 +9,8 @@ use raft_core_base::metrics::Page;
 use telegraph_proto::admin::{Check, KeyFlags, ManagerStatus};
 
 use crate::admin::observations;
-use crate::backup::plan::BackupPlan;
 use crate::backup::request::noted_backup;
+use crate::backup::scheduler::BackupPlan;
 use crate::embedded::hooks::HOOKS;
 use crate::life::Life;
 use crate::life::service::Served;

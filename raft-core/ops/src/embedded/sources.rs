@@ -10,7 +10,7 @@ use clap::builder::BoolishValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use toml::Value;
 
-use crate::backup::moment::MOMENT;
+use crate::backup::restore::moment::MOMENT;
 use crate::cli::assembly::spelling_in_use;
 use crate::cli::variables;
 use crate::commands::{ACTION, BACKUPS_PATH};

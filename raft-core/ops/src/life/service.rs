@@ -25,7 +25,7 @@ use tonic::{Request, Response, Status};
 
 use crate::admin::query::NotServing;
 use crate::admin::{log_filter, membership, status};
-use crate::backup::stream::{self, Chunks};
+use crate::backup::request::stream::{self, Chunks};
 use crate::life::Life;
 use crate::program::Program;
 
