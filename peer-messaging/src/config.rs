@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::config::clock::Clock;
-use crate::store::stranger::MessageQuota;
+use crate::store::people::stranger::MessageQuota;
 
 /// Settings of a messenger. The defaults suit a single person.
 #[derive(Debug, Clone)]

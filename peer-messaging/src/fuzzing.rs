@@ -21,10 +21,10 @@ use crate::delivery::send::evaluate_receipts;
 use crate::model::envelope::Sender;
 use crate::model::message::MessageId;
 use crate::model::{content, envelope};
+use crate::store::delivery::inbox::InboxLimits;
+use crate::store::delivery::outbox::{Answer, Origin, OutboxLimits};
 use crate::store::fuzzing::NOW_UNIX_MS;
 pub use crate::store::fuzzing::{MemoryStore, log_record};
-use crate::store::inbox::InboxLimits;
-use crate::store::outbox::{Answer, Origin, OutboxLimits};
 use crate::transport::connection;
 use crate::transport::tls::{ALPN_REVERSE, Identity};
 

@@ -4,29 +4,30 @@
 //!
 //! 1. [`Messenger::compose`] assigns a permanent id, the next sequence number for the recipient,
 //!    and the hash of the previous message (`model/envelope.rs`). It encrypts the message into the
-//!    outbox, and returns once it is on disk: `messenger/messages.rs`, `store/outbox.rs`.
+//!    outbox, and returns once it is on disk: `messenger/messages.rs`, `store/delivery/outbox.rs`.
 //! 2. The delivery task of the recipient wakes up: `delivery.rs`, `delivery/worker.rs`,
 //!    `delivery/session.rs`. The recipient's address is known, or requested from the directory. The
-//!    key that was seen first stays pinned: `model/directory.rs`, `store/peer.rs`.
+//!    key that was seen first stays pinned: `model/directory.rs`, `store/people/peer.rs`.
 //! 3. The task connects to that address with TLS 1.3. The other end must prove the pinned key
 //!    before anything but a handshake leaves this machine: `transport/tls.rs`,
 //!    `transport/connection.rs`. Both ends exchange their newest addresses, then the message is
 //!    transmitted ("sent").
 //! 4. The recipient's messenger authenticates the caller (`listener.rs`), checks every field
 //!    (`listener/peer_server.rs`, `model/envelope.rs`), and stores the message together with its
-//!    id, so that it is shown only once however often it arrives: `store/inbox.rs`. The receipt
-//!    confirms that the message is on disk ("delivered"). Strangers have a small quota until they
-//!    are answered or accepted, and blocked senders have none: `store/stranger.rs`,
-//!    `messenger/contacts.rs`.
+//!    id, so that it is shown only once however often it arrives: `store/delivery/inbox.rs`. The
+//!    receipt confirms that the message is on disk ("delivered"). Strangers have a small quota
+//!    until they are answered or accepted, and blocked senders have none:
+//!    `store/people/stranger.rs`, `messenger/contacts.rs`.
 //! 5. The program that displays messages reads them with [`Messenger::unread`] and reports which
 //!    were shown ([`Messenger::mark_shown`]). A receipt for each is returned to the
-//!    sender as reliably as messages are delivered: `store/receipt.rs` ("read").
+//!    sender as reliably as messages are delivered: `store/delivery/receipt.rs` ("read").
 //!
 //! Edits, deletions and reactions take the same way, and change an earlier message ([`content`],
-//! `store/amendment.rs`). Each commit also keeps the search index ([`search`], `store/index.rs`)
-//! and the journal that [`Messenger::updates`] follows (`store/journal.rs`).
-//! A file is copied into the store (`store/blob.rs`), and its offer is a message. Once its user
-//! accepts (`store/file.rs`), the recipient fetches the chunks that it lacks (`transfer.rs`).
+//! `store/amendment.rs`). Each commit also keeps the search index ([`search`], `store/search.rs`)
+//! and the journal that [`Messenger::updates`] follows (`store/history/journal.rs`).
+//! A file is copied into the store (`store/engine/blob.rs`), and its offer is a message. Once its
+//! user accepts (`store/delivery/file.rs`), the recipient fetches the chunks that it lacks
+//! (`transfer.rs`).
 //!
 //! A recipient whose address does not answer is reached over a connection that it has opened
 //! (`listener/reverse.rs`), or through a relay (`listener/lines.rs`), with the same TLS. The choice
@@ -38,7 +39,7 @@
 //! answers receives no part of the message.
 //!
 //! Data on disk is encrypted under a key that the user's password unlocks: `crypto/password.rs`,
-//! `store/sealer.rs`.
+//! `store/rows/sealer.rs`.
 //!
 //! # Limits of this crate
 //!
@@ -88,10 +89,10 @@ pub use model::search;
 pub use store::Store;
 pub use store::amendment::AmendError;
 pub use store::backup::{MAX_PART_BYTES, Restore};
-pub use store::blob::{FileReader, SealedFile};
+pub use store::engine::blob::{FileReader, SealedFile};
 pub use store::error::{StoreError, StoreHealth, is_disk_full};
 pub use store::export::{ExportPage, Imported, Merged};
-pub use store::stranger::MessageQuota;
+pub use store::people::stranger::MessageQuota;
 
 #[cfg(test)]
 mod tests;

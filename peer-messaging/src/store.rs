@@ -2,54 +2,24 @@
 //! read receipts.
 //!
 //! The store is a database with a write-ahead log (`store/engine.rs`). It has one owner and one
-//! writer thread (`store/writer.rs`). `store/table.rs` defines the tables, and `store/sealer.rs`
-//! encrypts their contents.
+//! writer thread (`store/writer.rs`). `store/rows.rs` defines the tables and encrypts their
+//! contents. The other parts add the operations of one subject each.
 
 pub(crate) mod amendment;
 pub(crate) mod backup;
-pub(crate) mod blob;
-mod conversation;
-mod counts;
-mod database;
-mod deletion;
-mod engine;
+mod cleanup;
+pub(crate) mod delivery;
+pub(crate) mod devices;
+pub(crate) mod engine;
 pub(crate) mod error;
 pub(crate) mod export;
-pub(crate) mod file;
-mod file_quota;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
-pub(crate) mod handover;
-mod history;
-pub(crate) mod inbox;
-mod index;
-mod indexer;
-mod journal;
-mod memtable;
-mod merge;
-pub(crate) mod message;
-mod misdelivery;
-pub(crate) mod outbox;
-mod outbox_index;
-pub(crate) mod peer;
-mod placement;
-mod postings;
-mod priority;
-mod receipt;
-pub(crate) mod record;
-mod retention;
-mod sealer;
-#[cfg(test)]
-pub(crate) mod simulated_file;
-mod space;
-pub(crate) mod stranger;
-mod succession;
-pub(crate) mod table;
-mod time;
-mod unsent;
+pub(crate) mod history;
+pub(crate) mod people;
+pub(crate) mod rows;
+mod search;
 pub(crate) mod upgrade;
-pub(crate) mod view;
-mod wal;
 mod writer;
 
 use std::fmt;
@@ -61,14 +31,14 @@ use std::thread::JoinHandle;
 use telegraph_proto::account::PublicKey;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::store::blob::Blobs;
-use crate::store::database::Files;
+use crate::store::engine::blob::Blobs;
+use crate::store::engine::database::Files;
 use crate::store::engine::{Commit, Engine, Reading, Slot, Writing};
 use crate::store::error::{StoreError, StoreHealth};
-use crate::store::indexer::Indexer;
-use crate::store::sealer::Sealer;
-use crate::store::table::{Rows, Table, WritableRows};
-use crate::store::view::View;
+use crate::store::rows::sealer::Sealer;
+use crate::store::rows::table::{Rows, Table, WritableRows};
+use crate::store::rows::view::View;
+use crate::store::search::indexer::Indexer;
 use crate::store::writer::{FIRST_PAUSE, Operation, QUEUE, WriteRequest, Writer, empty_change};
 
 /// Version of the file format that this program reads and writes.
@@ -223,9 +193,9 @@ impl Store {
         T: Send + 'static,
         F: FnMut(&WriteView<'_, '_, '_>) -> Result<T, StoreError> + Send + 'static,
     {
-        self.inner.blobs.priority.reserve(priority::MAX_WAIT);
+        self.inner.blobs.priority.reserve(engine::priority::MAX_WAIT);
         let result = self.submit(Commit::Synced, change).await;
-        self.inner.blobs.priority.reserve(priority::GRACE);
+        self.inner.blobs.priority.reserve(engine::priority::GRACE);
         result
     }
 

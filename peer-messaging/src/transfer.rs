@@ -15,7 +15,7 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
 use crate::context::MessengerContext;
 use crate::delivery::Delivery;
-use crate::store::file::Offer;
+use crate::store::delivery::file::Offer;
 
 /// Maximum number of files that are fetched from one peer at a time.
 const DOWNLOADS_PER_PEER: usize = 3;

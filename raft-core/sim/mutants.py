@@ -32,7 +32,7 @@ PARTS = {
                  "consensus/apply/sessions.rs consensus/apply/sessions/**", "consensus::"),
     "apply": ("identity-store", SHARED, "identity-store/src", "apply.rs apply/**", ""),
     "outbox": ("peer-messaging", SHARED, "peer-messaging/src",
-               "store/outbox.rs store/receipt.rs", ""),
+               "store/delivery/outbox.rs store/delivery/receipt.rs", ""),
 }
 
 # As rustfmt leaves it: up to the first brace that ends a line.

@@ -3,8 +3,8 @@
 use crate::context::{LookupError, MessengerContext, invalid_answer, is_dialable};
 use crate::model::directory::{Confirmation, Contact};
 use crate::model::event::Event;
-use crate::store::outbox::Origin;
-use crate::store::peer::PinResult;
+use crate::store::delivery::outbox::Origin;
+use crate::store::people::peer::PinResult;
 
 impl MessengerContext {
     /// Pins the key of a user, unless the name is pinned already. A pin needs no confirmation, and

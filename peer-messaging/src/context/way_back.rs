@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use crate::context::{MessengerContext, addresses_in};
 use crate::store::error::StoreError;
-use crate::store::peer::Peer;
+use crate::store::people::peer::Peer;
 
 /// Precision of the stored time, which only ranks the peers: an hour.
 const PRECISION_MS: u64 = 3_600_000;

@@ -3,8 +3,8 @@
 use tonic::Status;
 
 use crate::context::LookupError;
+use crate::store::delivery::inbox::UsedSequence;
 use crate::store::error::StoreError;
-use crate::store::inbox::UsedSequence;
 use crate::transport::connection::ConnectError;
 
 /// Reason for another delivery attempt.

@@ -3,7 +3,7 @@
 use crate::context::{LookupError, MessengerContext};
 use crate::delivery::error::DeliveryError;
 use crate::model::directory::{Contact, DirectoryError};
-use crate::store::peer::Peer;
+use crate::store::people::peer::Peer;
 
 /// Asks the directory. Stores nothing, and so is cancel safe.
 pub(super) async fn ask(context: &MessengerContext, peer: Peer) -> Result<Contact, LookupError> {

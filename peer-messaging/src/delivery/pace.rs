@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::store::outbox::Queued;
+use crate::store::delivery::outbox::Queued;
 
 /// Size of the first call: 4 s at 32 kbit/s.
 const FIRST_BYTES: usize = 16 << 10;

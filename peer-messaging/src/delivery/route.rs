@@ -18,7 +18,7 @@ use crate::delivery::lookup;
 use crate::model::directory::Contact;
 use crate::model::reach::{Obstacle, Path};
 use crate::store::error::StoreError;
-use crate::store::peer::Peer;
+use crate::store::people::peer::Peer;
 use crate::transport::connection::{self, ConnectError, Connection, HEAD_START, REDIAL_INTERVAL};
 use crate::transport::monitored_stream::Liveness;
 use crate::transport::tls::ALPN;

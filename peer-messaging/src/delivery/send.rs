@@ -11,9 +11,9 @@ use crate::delivery::session::DeliverySession;
 use crate::model::envelope::{MAX_SEQUENCE, PROTOCOL_VERSION};
 use crate::model::event::Event;
 use crate::model::message::DeliveryStage;
+use crate::store::delivery::inbox::UsedSequence;
+use crate::store::delivery::outbox::{Answer, DeliveryResult, Queued};
 use crate::store::error::StoreError;
-use crate::store::inbox::UsedSequence;
-use crate::store::outbox::{Answer, DeliveryResult, Queued};
 
 impl DeliverySession {
     /// Sends all pending envelopes, in order.

@@ -14,7 +14,7 @@ use crate::delivery::wake::{WakeReason, WakeReasons, WakeSignal};
 use crate::model::directory::DirectoryError;
 use crate::model::envelope::PROTOCOL_VERSION;
 use crate::model::reach::Path;
-use crate::store::peer::{Peer, PinResult};
+use crate::store::people::peer::{Peer, PinResult};
 use crate::transport::connection::{self, Connection};
 
 /// Maximum silence on a connection that is used for messages without a check. After a longer

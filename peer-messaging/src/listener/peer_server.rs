@@ -22,9 +22,9 @@ use crate::model::envelope::{self, Checked, MAX_ENVELOPES, PROTOCOL_VERSION, Ref
 use crate::model::event::Event;
 use crate::model::message::DeliveryStage;
 use crate::model::reach::Path;
+use crate::store::delivery::inbox::{InboxLimits, UsedSequence};
 use crate::store::error::StoreError;
-use crate::store::inbox::{InboxLimits, UsedSequence};
-use crate::store::peer::Peer;
+use crate::store::people::peer::Peer;
 use crate::transfer::upload::{self, Chunks};
 
 /// Reason given if a message cannot be accepted now. It is the same for all senders, so that it

@@ -21,7 +21,7 @@ use crate::listener::peer_server::Caller;
 use crate::listener::{IDLE_TIMEOUT, Listener};
 use crate::model::reach::Path;
 use crate::store::error::StoreError;
-use crate::store::peer::Peer;
+use crate::store::people::peer::Peer;
 use crate::transport::connection::{self, HEAD_START, REDIAL_INTERVAL};
 use crate::transport::tls::{ALPN, ALPN_REVERSE};
 use crate::transport::ways_back::WayBack;

@@ -10,7 +10,7 @@ use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
 use crate::model::conversation::Retention;
 use crate::model::file::FileError;
-use crate::store::blob::SealedFile;
+use crate::store::engine::blob::SealedFile;
 use crate::store::error::StoreError;
 use crate::store::export::{ExportPage, Imported, Merged, Records};
 

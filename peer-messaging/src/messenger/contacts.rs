@@ -15,7 +15,7 @@ use crate::model::event::Event;
 use crate::model::link::ContactLink;
 use crate::model::message::Correspondent;
 use crate::store::error::StoreError;
-use crate::store::peer::{Peer, PinResult};
+use crate::store::people::peer::{Peer, PinResult};
 
 /// Minimum number of digits that identify an account by its id: as many as are displayed.
 const SHORTEST_ID: usize = 8;

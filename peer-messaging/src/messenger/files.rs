@@ -13,9 +13,9 @@ use crate::messenger::history::MAX_PAGE;
 use crate::model::content::{Attachment, ContentError, FileOffer, NewMessage};
 use crate::model::file::{FileAction, FileError, FileQuota};
 use crate::model::message::{Message, MessageId};
-use crate::store::blob::{FileReader, SealedFile, new_key};
+use crate::store::delivery::file::Offer;
+use crate::store::engine::blob::{FileReader, SealedFile, new_key};
 use crate::store::error::StoreError;
-use crate::store::file::Offer;
 
 /// Time within which a store notices that its disk has room again.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);

@@ -13,7 +13,7 @@ use crate::model::order::HistoryOrder;
 use crate::model::search::{self, Query};
 use crate::store::ReadView;
 use crate::store::error::StoreError;
-use crate::store::message::{CHUNK, OWN};
+use crate::store::history::message::{CHUNK, OWN};
 
 /// Maximum number of messages or updates that one call returns.
 pub(super) const MAX_PAGE: usize = 10_000;

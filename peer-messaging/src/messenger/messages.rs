@@ -15,10 +15,10 @@ use crate::model::directory::DirectoryError;
 use crate::model::message::{DeliveryStage, MessageId, TAKEN_BY_OLD_KEY};
 use crate::model::progress::Report;
 use crate::store::amendment::{AmendError, Amendment};
-use crate::store::blob::SealedFile;
-use crate::store::message::OWN;
-use crate::store::outbox::{ComposeResult, OutboxLimits};
-use crate::store::record::FileRow;
+use crate::store::delivery::outbox::{ComposeResult, OutboxLimits};
+use crate::store::engine::blob::SealedFile;
+use crate::store::history::message::OWN;
+use crate::store::rows::record::FileRow;
 
 impl Messenger {
     /// Accepts a message for delivery. The message is on disk when this returns. It is delivered as

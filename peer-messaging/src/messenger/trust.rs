@@ -9,7 +9,7 @@ use crate::messenger::contacts::not_found;
 use crate::messenger::error::MessengerError;
 use crate::model::conversation::Conversation;
 use crate::model::directory::PinnedKey;
-use crate::store::peer::Peer;
+use crate::store::people::peer::Peer;
 
 impl Messenger {
     /// Returns the safety number with a user, and the conversation. While a new key waits for

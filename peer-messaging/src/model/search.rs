@@ -1,4 +1,4 @@
-//! Queries, and the words by which texts are found. `store/index.rs` keeps the index.
+//! Queries, and the words by which texts are found. `store/search.rs` keeps the index.
 
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 use icu_properties::CodePointMapData;

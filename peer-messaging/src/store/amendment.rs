@@ -5,6 +5,8 @@
 //! in the outbox, so that the old text does not leave any more, and it sends a control message,
 //! which has no effect on a recipient that never had the old text.
 
+pub(super) mod merge;
+
 use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::file_status::Decision;
 use telegraph_proto::peer::{Content, Reaction};
@@ -12,13 +14,13 @@ use telegraph_proto::peer::{Content, Reaction};
 use crate::model::content::of_kind;
 use crate::model::conversation::UpdateKind;
 use crate::model::message::MessageId;
+use crate::store::delivery::outbox::Origin;
 use crate::store::error::StoreError;
-use crate::store::message::OWN;
-use crate::store::outbox::Origin;
-use crate::store::peer::Peer;
-use crate::store::record::{MessageRow, content_of, decode, id_of, with_content};
-use crate::store::table::WritableRows;
-use crate::store::view::View;
+use crate::store::history::message::OWN;
+use crate::store::people::peer::Peer;
+use crate::store::rows::record::{MessageRow, content_of, decode, id_of, with_content};
+use crate::store::rows::table::WritableRows;
+use crate::store::rows::view::View;
 
 /// Number of control messages that a change of an indexed message counts for, because it rewrites a
 /// part of the index.

@@ -9,12 +9,12 @@ use raft_core_base::disk::{FileReader, FileWriter};
 use crate::model::conversation::Retention;
 use crate::model::envelope::Sender;
 use crate::store::Store;
-use crate::store::blob::{is_name, name_of};
-use crate::store::database::{Database, Files, failed, for_each_batch};
+use crate::store::engine::blob::{is_name, name_of};
+use crate::store::engine::database::{Database, Files, failed, for_each_batch};
+use crate::store::engine::memtable::Memtable;
 use crate::store::error::StoreError;
-use crate::store::memtable::Memtable;
-use crate::store::table::{Table, WritableRows, second};
-use crate::store::view::View;
+use crate::store::rows::table::{Table, WritableRows, second};
+use crate::store::rows::view::View;
 
 /// Keys in [`Table::Meta`]: account, device and cluster; and the mark of a restored store.
 const OWNER: &[u8] = b"owner";

@@ -1,19 +1,27 @@
 //! Transactions over the database and its write-ahead log.
 //!
 //! A commit of the database writes some thirty scattered pages, and their sync takes five times as
-//! long as that of one. A transaction is therefore one record of the log (`store/wal.rs`), and its
-//! rows stay in memory (`store/memtable.rs`). When the log is full, and when the store is closed, a
-//! checkpoint moves them into the database.
+//! long as that of one. A transaction is therefore one record of the log (`store/engine/wal.rs`),
+//! and its rows stay in memory (`store/engine/memtable.rs`). When the log is full, and when the
+//! store is closed, a checkpoint moves them into the database.
+
+pub(crate) mod blob;
+pub(super) mod database;
+pub(super) mod memtable;
+pub(super) mod priority;
+#[cfg(test)]
+pub(crate) mod simulated_file;
+pub(super) mod wal;
 
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
-use crate::store::database::{Database, Files, Snapshot};
+use crate::store::engine::database::{Database, Files, Snapshot};
+use crate::store::engine::memtable::{Memtable, Overlay};
+use crate::store::engine::wal::Wal;
 use crate::store::error::StoreError;
-use crate::store::memtable::{Memtable, Overlay};
-use crate::store::sealer::Sealer;
-use crate::store::table::{Order, Row, Rows, Table, WritableRows, number};
-use crate::store::wal::Wal;
+use crate::store::rows::sealer::Sealer;
+use crate::store::rows::table::{Order, Row, Rows, Table, WritableRows, number};
 
 /// Key in [`Table::Meta`] of the generation of the log that follows the database.
 const GENERATION: &[u8] = b"generation";
@@ -199,7 +207,7 @@ mod tests {
     use redb::StorageBackend as _;
 
     use super::*;
-    use crate::store::simulated_file::simulated_files;
+    use crate::store::engine::simulated_file::simulated_files;
     use crate::tests::harness::{draw, seed};
 
     type Model = BTreeMap<Vec<u8>, Vec<u8>>;

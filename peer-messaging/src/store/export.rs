@@ -1,5 +1,7 @@
 //! Contacts and messages in a form that another store of the same account merges with its own.
 
+pub(super) mod unsent;
+
 use prost::Message as _;
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::peer::content::Kind;
@@ -7,17 +9,17 @@ use telegraph_proto::peer::file_status::Decision;
 
 use crate::model::content;
 use crate::model::message::{IMPORTED_UNSENT, Message};
+use crate::store::delivery::file::Offer;
 use crate::store::error::StoreError;
-use crate::store::file::Offer;
-use crate::store::message::{CHUNK, OWN};
-use crate::store::peer::Peer;
-use crate::store::placement::Placement;
-use crate::store::record::{
+use crate::store::export::unsent::UnsentChange;
+use crate::store::history::message::{CHUNK, OWN};
+use crate::store::history::placement::Placement;
+use crate::store::people::peer::Peer;
+use crate::store::rows::record::{
     ConversationRow, DeviceRow, FileRow, MessageRow, PeerRow, content_of, decode, id_of,
 };
-use crate::store::table::{Rows, Table, WritableRows};
-use crate::store::unsent::UnsentChange;
-use crate::store::view::View;
+use crate::store::rows::table::{Rows, Table, WritableRows};
+use crate::store::rows::view::View;
 
 /// Key of the highest imported row in [`Table::Meta`].
 const IMPORTED: &[u8] = b"imported";

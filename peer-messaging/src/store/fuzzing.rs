@@ -7,12 +7,12 @@ use telegraph_proto::account::PublicKey;
 use telegraph_proto::peer::ReadReceipt;
 
 use crate::model::message::Message;
+use crate::store::engine::memtable::{Memtable, Overlay};
 use crate::store::error::StoreError;
 use crate::store::export::Records;
-use crate::store::memtable::{Memtable, Overlay};
-use crate::store::sealer::Sealer;
-use crate::store::table::{Order, Row, Rows, Table, WritableRows, number};
-use crate::store::view::View;
+use crate::store::rows::sealer::Sealer;
+use crate::store::rows::table::{Order, Row, Rows, Table, WritableRows, number};
+use crate::store::rows::view::View;
 
 pub(crate) const NOW_UNIX_MS: u64 = 1_800_000_000_000;
 

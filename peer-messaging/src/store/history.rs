@@ -1,4 +1,12 @@
 //! Message history and unread messages, as shown to users.
+//!
+//! `message.rs` changes single messages, `placement.rs` orders them, `counts.rs` counts those that
+//! wait, and `journal.rs` lists the changes.
+
+pub(super) mod counts;
+pub(super) mod journal;
+pub(crate) mod message;
+pub(super) mod placement;
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -7,8 +15,8 @@ use crate::model::conversation::Page;
 use crate::model::message::Message;
 use crate::model::order::HistoryOrder;
 use crate::store::error::StoreError;
-use crate::store::table::{Order, Rows, Table, pair, second};
-use crate::store::view::View;
+use crate::store::rows::table::{Order, Rows, Table, pair, second};
+use crate::store::rows::view::View;
 
 impl<R: Rows> View<'_, R> {
     /// Returns the oldest `limit` messages of these peers that were not shown. `passed` maps the

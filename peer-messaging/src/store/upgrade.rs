@@ -9,10 +9,10 @@ use crate::model::content::{self, CONTENT_VERSION, is_control};
 use crate::model::conversation::UpdateKind;
 use crate::model::envelope;
 use crate::store::error::StoreError;
-use crate::store::message::OWN;
-use crate::store::record::{DeviceRow, OutboxRow, decode, id_of};
-use crate::store::table::{Table, WritableRows, number, pair};
-use crate::store::view::View;
+use crate::store::history::message::OWN;
+use crate::store::rows::record::{DeviceRow, OutboxRow, decode, id_of};
+use crate::store::rows::table::{Table, WritableRows, number, pair};
+use crate::store::rows::view::View;
 
 /// Key in [`Table::Meta`] of the version of contents that the last program interpreted.
 pub(crate) const CONTENTS: &[u8] = b"contents";

@@ -14,12 +14,12 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::store::database::{Files, failed};
+use crate::store::engine::database::{Files, failed};
 use crate::store::engine::{Commit, Engine, Slot, Writing, with_engine};
 use crate::store::error::{StoreError, StoreHealth};
-use crate::store::indexer::Indexer;
-use crate::store::sealer::Sealer;
-use crate::store::view::View;
+use crate::store::rows::sealer::Sealer;
+use crate::store::rows::view::View;
+use crate::store::search::indexer::Indexer;
 
 /// Maximum number of changes in the queue. Further callers wait until there is space in it.
 pub(crate) const QUEUE: usize = 1024;

@@ -148,7 +148,7 @@ async fn attempts_are_counted_across_restarts_and_one_is_made_on_request_or_afte
 
 #[tokio::test]
 async fn a_refused_message_is_sent_again_on_request() {
-    use crate::store::outbox::{Answer, DeliveryResult};
+    use crate::store::delivery::outbox::{Answer, DeliveryResult};
     let (mut alice, mut bob) = contacts().await;
     bob.stop().await;
     let id = alice.send(&bob, "hello").await;

@@ -11,8 +11,8 @@ use telegraph_proto::peer::{
 use crate::model::content::{self, Attachment, FileOffer, NewMessage, Span, Style, of_kind};
 use crate::model::envelope::{self, Checked, PROTOCOL_VERSION, Sender};
 use crate::model::message::MessageKind;
-use crate::store::inbox::InboxLimits;
-use crate::store::table::{Table, WritableRows};
+use crate::store::delivery::inbox::InboxLimits;
+use crate::store::rows::table::{Table, WritableRows};
 use crate::store::upgrade::CONTENTS;
 use crate::tests::harness::{Person, STORE_KEY, TestDirectory, contacts, text};
 use crate::tests::malformed_input::caller_as;

@@ -9,8 +9,8 @@ use crate::DeliveryStage;
 use crate::model::conversation::{ContactStanding, Preferences, Subject, UpdateKind};
 use crate::model::envelope::Sender;
 use crate::model::file::FileAction;
-use crate::store::message::CHUNK;
-use crate::store::outbox::Origin;
+use crate::store::delivery::outbox::Origin;
+use crate::store::history::message::CHUNK;
 use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts};
 use crate::tests::search::found;
 

@@ -15,7 +15,7 @@ use crate::model::file::TransferState::{
     Complete, Corrupt, Declined, Offered, PausedByPeer, Withdrawn,
 };
 use crate::model::file::{FileAction, FileError, MAX_FILE_BYTES, TransferState};
-use crate::store::blob::CHUNK_BYTES;
+use crate::store::engine::blob::CHUNK_BYTES;
 use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts};
 use crate::transport::connection;
 use crate::transport::tls::Identity;

@@ -16,7 +16,7 @@ use tempfile::TempDir;
 use tokio::time::timeout;
 
 use crate::model::conversation::Conversation;
-use crate::store::simulated_file::simulated_files;
+use crate::store::engine::simulated_file::simulated_files;
 use crate::{
     AccountKey, Contact, DeliveryStage, Directory, DirectoryError, Event, EventStream, Message,
     MessageId, Messenger, MessengerConfig, Store,

@@ -6,7 +6,7 @@ use telegraph_test_support::until_some;
 
 use crate::model::conversation::{Page, Retention, Scope};
 use crate::model::search::Query;
-use crate::store::table::{Table, WritableRows};
+use crate::store::rows::table::{Table, WritableRows};
 use crate::tests::harness::{Person, contacts};
 use crate::tests::keeping::other_device;
 use crate::{DeliveryStage, Message};

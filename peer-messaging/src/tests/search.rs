@@ -134,7 +134,7 @@ async fn the_index_finds_what_reading_every_message_finds() {
 
 #[tokio::test]
 async fn the_words_of_a_removed_message_leave_the_index() {
-    use crate::store::table::Table;
+    use crate::store::rows::table::Table;
     let mut alice = Person::online(&TestDirectory::new(), "alice").await;
     alice.send(&alice, "incriminating evidence").await;
     fill(&alice).await;

@@ -8,7 +8,7 @@ use telegraph_test_support::until_some;
 use crate::model::conversation::{ContactStanding, Conversation, Page, Scope, Subject};
 use crate::model::envelope::{self, Checked, Sender};
 use crate::model::message::MessageId;
-use crate::store::inbox::InboxLimits;
+use crate::store::delivery::inbox::InboxLimits;
 use crate::tests::harness::{
     Person, STORE_KEY, TIMEOUT, TestDirectory, contacts, text, without_timer,
 };

@@ -17,10 +17,10 @@ use crate::delivery::error::{AttemptOutcome, DeliveryError};
 use crate::delivery::session::DeliverySession;
 use crate::delivery::wake::WakeReason;
 use crate::model::file::{FileError, TransferState};
-use crate::store::blob::{BlobWriter, CHUNK_BYTES};
+use crate::store::delivery::file::Offer;
+use crate::store::engine::blob::{BlobWriter, CHUNK_BYTES};
 use crate::store::error::{StoreError, is_disk_full};
-use crate::store::file::Offer;
-use crate::store::peer::Peer;
+use crate::store::people::peer::Peer;
 use crate::transfer::report::Reporter;
 use crate::transfer::stall;
 

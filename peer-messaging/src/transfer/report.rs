@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::context::MessengerContext;
 use crate::model::event::Event;
 use crate::model::file::TransferState;
-use crate::store::file::Offer;
+use crate::store::delivery::file::Offer;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 

@@ -11,9 +11,9 @@ use tonic::Status;
 
 use crate::context::MessengerContext;
 use crate::model::file::TransferState;
-use crate::store::file::Offer;
-use crate::store::message::OWN;
-use crate::store::peer::Peer;
+use crate::store::delivery::file::Offer;
+use crate::store::history::message::OWN;
+use crate::store::people::peer::Peer;
 use crate::transfer::report::Reporter;
 
 /// Number of transfers with one peer from which it is sent no further file. It bounds buffers and
