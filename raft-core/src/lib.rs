@@ -199,7 +199,7 @@ pub use raft_core_wire::applied::Applied;
 pub use raft_core_wire::command::Command;
 pub use raft_core_wire::position::Position;
 pub use raft_core_wire::tls::Tls;
-pub use storage::offline;
+pub use storage::{live_backup, offline};
 pub use telemetry::event::Event;
 pub use typed::TypedNode;
 pub use typed::state_machine::{Context, StateMachine};

@@ -7,12 +7,14 @@
 //!   the size of the chunks in which they are sent.
 //! - `disk_space.rs`, `reserve.rs`, `disk_speed.rs`: full and slow disks.
 //! - `replies.rs`: the replies of a typed state machine, for subscribers.
-//! - `offline.rs`: files of a stopped node, and backups.
+//! - `offline.rs`: files of a stopped node, and backup files.
+//! - `live_backup.rs`: the backup of a running node.
 //!
 //! May use `config`, `error`, `identity`, `runtime`.
 
 pub(crate) mod disk_space;
 pub(crate) mod disk_speed;
+pub mod live_backup;
 pub(crate) mod log_opener;
 pub mod offline;
 pub(crate) mod replies;

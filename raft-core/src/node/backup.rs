@@ -13,11 +13,11 @@ use crate::node::running::Running;
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::tasks::blocking;
 use crate::storage::disk_space::WaterMarks;
-use crate::storage::offline::backup::{BackupSummary, backup_snapshot, read_head};
-use crate::storage::offline::error::{BackupError, OfflineError};
-use crate::storage::offline::pending::{
+use crate::storage::live_backup::{
     BackupSource, PendingBackup, bytes_after, end_of_range, is_unused,
 };
+use crate::storage::offline::backup::{BackupSummary, backup_snapshot, read_head};
+use crate::storage::offline::error::{BackupError, OfflineError};
 use crate::storage::snapshot::file::OpenSnapshot;
 use crate::types::read_level::ReadLevel;
 

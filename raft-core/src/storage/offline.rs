@@ -22,8 +22,8 @@
 //! turn that directory itself into one of a new cluster with [`recover`](recover::recover).
 
 pub mod backup;
-mod backup_file;
-mod backup_steps;
+pub(super) mod backup_file;
+pub(super) mod backup_steps;
 pub mod contents;
 #[doc(hidden)]
 pub mod digest;
@@ -34,7 +34,6 @@ pub(crate) mod image_backup;
 pub mod join;
 mod locked_dir;
 pub mod log;
-pub mod pending;
 pub mod preflight;
 pub mod recover;
 pub mod rejoin;

@@ -4,8 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use bytes::Bytes;
+use raft_core::live_backup::save_stream;
 use raft_core::offline::backup::{backup_before, verify_backup};
-use raft_core::offline::pending::save_stream;
 use telegraph_test_support::{retry, until};
 
 use super::harness::{Cluster, TIMEOUT, purged, snapshot_files, steady};

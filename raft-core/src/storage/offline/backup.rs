@@ -369,7 +369,7 @@ fn head_of(
     })
 }
 
-pub(super) fn summary_of(head: &BackupHead) -> BackupSummary {
+pub(in crate::storage) fn summary_of(head: &BackupHead) -> BackupSummary {
     let id = |bytes: &[u8]| ClusterId::try_from(bytes).unwrap_or_default();
     BackupSummary {
         backup_id: head.backup_id.as_ref().try_into().unwrap_or_default(),

@@ -23,7 +23,7 @@ use crate::storage::replies::earlier::EarlierReplies;
 const REPLY_MAX_BYTES: usize = 1 << 20;
 
 /// Returns the head of a new backup, without its content.
-pub(super) fn new_head(
+pub(in crate::storage) fn new_head(
     files: &DataFiles,
     identity: Identity,
     replies: Option<&EarlierReplies>,
@@ -46,7 +46,7 @@ pub(super) fn new_head(
 
 /// Passes exactly the entries that `head` announces to `write`, or fails. `read` returns some
 /// entries from an index on, and none beyond the last of the backup. Each is followed by its reply.
-pub(super) fn copy_entries(
+pub(in crate::storage) fn copy_entries(
     head: &BackupHead,
     mut replies: Option<EarlierReplies>,
     read: impl Fn(u64) -> io::Result<Vec<Record>>,
@@ -86,14 +86,14 @@ pub(super) fn split_reply(encoded: Bytes) -> (Bytes, Option<EntryReply>) {
     }
 }
 
-pub(super) fn log_has_changed(log: &Path) -> OfflineError {
+pub(in crate::storage) fn log_has_changed(log: &Path) -> OfflineError {
     let why = "entries were purged or replaced during the backup, because of a low disk or a new \
                leader; try again";
     OfflineError::refused(log, why)
 }
 
 /// Creates a file completely and durably, or not at all. `write` also gets its temporary name.
-pub(super) fn write_aside<T>(
+pub(in crate::storage) fn write_aside<T>(
     to: &Path,
     write: impl FnOnce(FileWriter, &Path) -> Result<T, OfflineError>,
 ) -> Result<T, OfflineError> {

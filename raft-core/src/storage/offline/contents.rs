@@ -90,7 +90,7 @@ impl std::fmt::Debug for BackupContents {
 }
 
 /// Returns the application's command. The engine's own entries have the sequence number 0.
-pub(super) fn proposal_in(payload: Payload) -> Option<Command> {
+pub(in crate::storage) fn proposal_in(payload: Payload) -> Option<Command> {
     let Payload::Command(command) = payload else { return None };
     command.session.as_ref().is_none_or(|session| session.sequence > 0).then_some(command)
 }

@@ -8,8 +8,8 @@ use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use raft_core::error::ReadError;
+use raft_core::live_backup::PendingBackup;
 use raft_core::offline::backup::verify_backup;
-use raft_core::offline::pending::PendingBackup;
 use raft_core::{Node, Position};
 use raft_core_base::disk::{Disk as _, RealDisk, Replacement};
 use tokio::task::spawn_blocking;
