@@ -29,8 +29,8 @@ use crate::commands::arguments::MessageRef;
 use crate::commands::entry::{Reply, Traits, replies, requests};
 use crate::commands::files::FileCommand;
 use crate::output::print_text;
+use crate::picture::Thumbnail;
 use crate::response::command_error::CommandError;
-use crate::response::picture::Thumbnail;
 use crate::text::language::Phrase;
 
 requests!(

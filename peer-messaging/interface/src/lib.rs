@@ -16,6 +16,7 @@
 //! | `commands` | requests, with their execution and results |
 //! | `archive`, `config` | exports and backups; the profile's `config.toml` |
 //! | `output` | parts of results as text |
+//! | `picture` | small copies of pictures, and photos without their location |
 //! | `response` | errors and parts of results as JSON |
 //! | `text` | languages, times and escaping |
 //!
@@ -37,6 +38,8 @@ mod memory;
 pub mod opening;
 #[doc(hidden)]
 pub mod output;
+#[doc(hidden)]
+pub mod picture;
 #[doc(hidden)]
 pub mod response;
 #[doc(hidden)]

@@ -3,6 +3,5 @@
 pub mod command_error;
 pub mod keys;
 pub mod obstacles;
-pub mod picture;
 pub mod reach;
 pub mod row;

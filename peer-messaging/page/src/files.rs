@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use telegraph_interface::commands::Request;
 use telegraph_interface::commands::messages::offer;
 use telegraph_interface::commands::storage::{Export, ExportFormat, Import};
-use telegraph_interface::response::picture::{is_displayable, location};
+use telegraph_interface::picture::{is_displayable, location};
 use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::error::ClientError;

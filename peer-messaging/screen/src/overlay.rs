@@ -5,7 +5,7 @@ use ratatui::style::{Color, Style};
 use ratatui::text::{Line, Span};
 use telegraph_interface::commands::Response;
 use telegraph_interface::commands::history::Search;
-use telegraph_interface::response::picture::Thumbnail;
+use telegraph_interface::picture::Thumbnail;
 use telegraph_interface::response::row::{ConversationRow, MessageRow};
 use telegraph_interface::socket::holder::Holder;
 use telegraph_interface::text::escape::on_one_line;

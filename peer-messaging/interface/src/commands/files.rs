@@ -19,7 +19,7 @@ use crate::commands::entry::{Reply, entries};
 use crate::commands::messages::Outgoing;
 use crate::commands::status::SendStatus;
 use crate::output::{file, list, stdout};
-use crate::response::picture::Thumbnail;
+use crate::picture::Thumbnail;
 use crate::response::row::MessageRow;
 use crate::text::language::{Phrase, phrase, t};
 

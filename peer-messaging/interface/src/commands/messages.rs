@@ -19,8 +19,9 @@ use crate::commands::conversations::trying;
 use crate::commands::entry::entries;
 use crate::commands::markdown;
 use crate::commands::status::SendStatus;
+use crate::picture;
+use crate::response::keys;
 use crate::response::row::Progress;
-use crate::response::{keys, picture};
 use crate::text::language::{Phrase, phrase};
 
 /// Usual and maximum time for which a request waits for a stage: the default of `--timeout`, and a

@@ -14,7 +14,7 @@ use axum::Extension;
 use axum::extract::Path;
 use sha2::{Digest, Sha256};
 use telegraph_interface::CommandError;
-use telegraph_interface::response::picture;
+use telegraph_interface::picture;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file::blocking;
 use tokio::sync::Mutex;

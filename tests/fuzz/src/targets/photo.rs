@@ -1,6 +1,6 @@
 //! Photos from which the page removes the location.
 
-use telegraph_interface::response::picture::location::{is_photo, remove};
+use telegraph_interface::picture::location::{is_photo, remove};
 
 /// Exif with an orientation, and four bytes that have to go.
 const EXIF: &[u8] = b"MM\0*\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0here";

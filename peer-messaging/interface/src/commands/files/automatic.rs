@@ -8,7 +8,7 @@ use peer_messaging::file::{FileQuota, TransferState};
 use peer_messaging::message::MessageKind;
 use peer_messaging::{Clock, Message, Messenger, MessengerError};
 
-use crate::response::picture;
+use crate::picture;
 use crate::response::row::MessageRow;
 
 /// Size up to which a file is small. It covers the usual photo of a phone.
