@@ -22,7 +22,7 @@ use crate::telemetry::observer::Observer;
 use crate::transport::channels::{Channels, MESSAGE_MAX_BYTES};
 use crate::transport::format::{FORMAT, check_reader};
 use crate::types::checked_types::CheckedTypes;
-use crate::types::upgrade::RULES;
+use crate::types::upgrade::{RELEASE, RULES};
 
 /// Generated client of one node.
 pub(crate) type RaftClient = RaftServiceClient<Channel>;
@@ -137,6 +137,7 @@ impl MemberClient {
             oldest_readable_version: FORMAT,
             newest_readable_version: FORMAT,
             schema: self.schema(),
+            release: RELEASE,
         }
     }
 
@@ -147,6 +148,7 @@ impl MemberClient {
         // Recording a member syncs a file.
         let recognised = self.registry.spawn_blocking(move || {
             registry.recognise(id, reply.caller.as_ref())?;
+            registry.record_release(id, reply.release);
             check_reader(reply.oldest_readable_version, reply.newest_readable_version)?;
             check_rules(id, reply.rules)?;
             types.map_or(Ok(()), |types| types.meet(id, &reply.schema))?;

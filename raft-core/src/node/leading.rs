@@ -3,9 +3,11 @@
 //! - `task.rs`: runs a task during each leadership, with the handle of `lead.rs`.
 //! - `wake_up.rs`: the task that proposes the state machine's wake-ups.
 //! - `new_cluster.rs`, `old_tables.rs`: the tasks that enable strict mode.
+//! - `releases.rs`: finds the members that may not know what this release proposes.
 
 pub(crate) mod lead;
 pub(crate) mod new_cluster;
 pub(crate) mod old_tables;
+pub(crate) mod releases;
 pub(crate) mod task;
 pub(crate) mod wake_up;

@@ -16,7 +16,7 @@ use crate::telemetry::metrics::Rpc;
 use crate::transport::format::{FORMAT, check_reader};
 use crate::transport::socket::Remote;
 use crate::types::name::InvalidPeer;
-use crate::types::upgrade::RULES;
+use crate::types::upgrade::{RELEASE, RULES};
 
 impl Service {
     /// Answers a hello call.
@@ -43,6 +43,9 @@ impl Service {
                 assembly.formation_state.record(peer);
             }
             return Ok(self.hello_reply(&admitted).await);
+        }
+        if admitted.is_member {
+            self.members.registry.record_release(admitted.id, request.release);
         }
         check_reader(request.oldest_readable_version, request.newest_readable_version)
             .map_err(|rejection| self.refuse(at, caller, &rejection))?;
@@ -71,6 +74,7 @@ impl Service {
             knows_key_limits: true,
             can_accept_clock: true,
             rules: RULES,
+            release: RELEASE,
             has_strict_mode: self.proposer.has_strict_mode(),
             lax_tables,
             formation_veto,

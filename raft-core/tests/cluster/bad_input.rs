@@ -120,6 +120,7 @@ impl World {
             oldest_readable_version: 1,
             newest_readable_version: 1,
             schema: Default::default(),
+            release: 1,
         }
     }
 

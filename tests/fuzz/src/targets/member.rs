@@ -152,6 +152,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         oldest_readable_version: 1,
         newest_readable_version: 1,
         schema: Default::default(),
+        release: 1,
     };
     let candidate = Some(proto::Vote { term: 2, node_id: 2, committed: false });
     let ballot = proto::VoteRequest { vote: candidate, last_log: at(9), ..Default::default() };
