@@ -365,6 +365,8 @@ impl RaftStateMachine<TypeConfig> for Applier {
         let snapshots = self.snapshots.clone();
         let file = blocking(move || snapshots.publish(snapshot)).await?;
         *self.progress.in_machine() = None;
+        // The old table of keys makes room for the new one. After a failure, nothing is applied.
+        self.engine_state.sessions = Sessions::default();
         let restored = restore(&self.machine, &file, engine_records).await?;
         self.engine_state = restored.map_err(|error| failed(&self.fatal_error, error))?;
         self.needs_reset = false;

@@ -190,7 +190,10 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
         let state = image::read(from)?;
         self.records.clear();
         self.keep(records);
-        self.state.writer().replace(state, applied_in(&self.records()?));
+        // The records are moved instead of copied, because they may hold a large table of keys.
+        let kept = Vec::from_iter(std::mem::take(&mut self.records));
+        self.state.writer().replace(state, applied_in(&kept));
+        self.records = kept.into_iter().collect();
         Ok(())
     }
 

@@ -13,13 +13,14 @@ use tokio::time::Instant;
 
 use crate::consensus::apply::engine_records::EngineState;
 use crate::consensus::apply::machine::Machine;
+use crate::consensus::apply::sessions::keys::encoded::EncodedKeys;
 use crate::consensus::types::{Snapshot, SnapshotMeta, TypeConfig, position};
 use crate::consensus::wire::{
     Malformed, read_log_id_option, read_position, read_stored, wire_log_id, wire_stored,
 };
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::fatal_error::FatalError;
-use crate::state_machine::{MachineError, SnapshotWriter};
+use crate::state_machine::{KeyValue, MachineError, SnapshotWriter};
 use crate::storage::replies::ReplyStore;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::{OpenSnapshot, SNAPSHOT_VERSION, SnapshotFile};
@@ -87,18 +88,22 @@ impl SnapshotBuild {
             Err(error) => return Ok(Err(error)),
         };
         // Decoding many sessions takes time, and entries are waiting for the machine's thread.
-        let engine_state = blocking(move || Ok(EngineState::read(&records))).await?;
-        let engine_state = match engine_state {
-            Ok(engine_state) => engine_state,
+        let (keys, engine_state) = match blocking(move || Ok(decode(records))).await? {
+            Ok(decoded) => decoded,
             Err(error) => return Ok(Err(MachineError::new(error))),
         };
 
         let at = engine_state.records.applied.map(position).unwrap_or_default();
-        let meta =
+        let mut meta =
             describe(&engine_state, self.snapshots.new_id(at)?, self.snapshots.schema.clone());
+        meta.session_bytes += keys.as_ref().map_or(0, EncodedKeys::marked_len);
         let (share_percent, applied) = (self.share_percent, self.applied.clone());
         let body = move |to: &mut dyn io::Write| {
             let mut to = ThrottledWriter::new(to, share_percent, applied);
+            // The keys are freed before the image is written, which may take long.
+            if let Some(keys) = keys {
+                keys.write_marked(&mut to)?;
+            }
             engine_state.sessions.write(&mut to)?;
             image(&mut to)
         };
@@ -139,6 +144,12 @@ impl SnapshotBuild {
         let snapshot = SnapshotFile { disk, path, meta: proto::SnapshotMeta::default(), body: 0 };
         Snapshot { meta: SnapshotMeta::default(), snapshot }
     }
+}
+
+/// Decodes the engine's records but for the table of keys, which is returned as it is stored.
+fn decode(mut records: Vec<KeyValue>) -> Result<(Option<EncodedKeys>, EngineState), Malformed> {
+    let keys = EncodedKeys::take(&mut records).map_err(|error| Malformed(error.to_string()))?;
+    Ok((keys, EngineState::read(&records)?))
 }
 
 /// Returns the head of a snapshot, without its length and checksum.

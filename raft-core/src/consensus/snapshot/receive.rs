@@ -128,7 +128,7 @@ impl Receiver {
             .stored(move || {
                 let file = incoming.finish()?;
                 // An unreadable session table would stop this node after the installation.
-                Sessions::load(&mut file.body_from(0)?, file.meta.session_bytes)?;
+                Sessions::verify(&mut file.body_from(0)?, file.meta.session_bytes)?;
                 Ok(file)
             })
             .await?;

@@ -15,6 +15,8 @@
 //! refuse, and the head ends with the length of all outages (8 bytes). If the highest bit of a
 //! key's time is set, the hash of its request (8 bytes) follows the index.
 
+pub(crate) mod encoded;
+
 #[cfg(test)]
 mod tests;
 
@@ -212,7 +214,8 @@ impl Keys {
     pub(crate) fn take_changes(&mut self) -> Option<KeyChanges> {
         let pages = std::mem::take(&mut self.changed_pages);
         let has_changed = std::mem::take(&mut self.has_new_head) || !pages.is_empty();
-        has_changed.then(|| self.changes(pages.into_iter()))
+        let pages = pages.into_iter().map(|number| self.page(number));
+        has_changed.then(|| KeyChanges { head: self.head(), pages: pages.collect() })
     }
 
     /// Stores the state machine's replies to the batch.
@@ -227,7 +230,8 @@ impl Keys {
     /// Appends the whole table as records.
     pub(crate) fn append_records(&self, records: &mut Vec<RecordChange>) {
         let pages = self.first / PAGE_KEYS..(self.first + self.count()).div_ceil(PAGE_KEYS);
-        self.changes(pages).append_records(&[], records);
+        records.push((HEAD.to_vec(), Some(self.head())));
+        records.extend(pages.map(|number| self.page(number).record(&[])));
     }
 
     /// Decodes the table from the engine's records; `None` if no limits were ever set.
@@ -248,9 +252,7 @@ impl Keys {
 
     /// Returns the number of bytes that [`Keys::write`] writes.
     pub(crate) fn encoded_len(&self) -> u64 {
-        let replies = self.queue.iter().filter_map(|key| Some(key.reply.as_ref()?.len() as u64));
-        let hashes = self.queue.iter().filter(|key| key.request.is_some()).count() as u64;
-        self.head().len() as u64 + self.count() * KEY_BYTES + hashes * 8 + replies.sum::<u64>()
+        self.head().len() as u64 + self.queue.iter().map(Key::encoded_len).sum::<u64>()
     }
 
     /// Writes the table into a snapshot.
@@ -269,16 +271,22 @@ impl Keys {
         from: &mut R,
         mut next: impl FnMut(&mut R) -> io::Result<Key>,
     ) -> io::Result<Keys> {
+        let (empty, count) = Keys::decode_head(from)?;
+        let queue = (0..count).map(|_| next(from)).collect::<io::Result<VecDeque<_>>>()?;
+        let numbers: BTreeMap<_, _> = queue.iter().map(|key| key.id).zip(empty.first..).collect();
+        check(numbers.len() == queue.len())?;
+        Ok(Keys { queue, numbers, ..empty })
+    }
+
+    /// Returns the table without its keys, and their number.
+    fn decode_head(from: &mut impl Read) -> io::Result<(Keys, u64)> {
         let [keys, keep_seconds] = [take(from)?, take(from)?].map(u32::from_be_bytes);
         let [first, count] = [take(from)?, take(from)?].map(u64::from_be_bytes);
         let outages_ms = take_if(keys & HAS_OUTAGES != 0, from)?;
         let keys = keys & !HAS_OUTAGES;
         check((1..=KEYS_MAX).contains(&keys) && count <= KEYS_MAX.into() && first < u64::MAX / 2)?;
-        let queue = (0..count).map(|_| next(from)).collect::<io::Result<VecDeque<_>>>()?;
-        let numbers: BTreeMap<_, _> = queue.iter().map(|key| key.id).zip(first..).collect();
-        check(numbers.len() == queue.len())?;
         let limits = KeyLimits { keys, keep_seconds };
-        Ok(Keys { limits, first, queue, numbers, outages_ms, ..Keys::default() })
+        Ok((Keys { limits, first, outages_ms, ..Keys::default() }, count))
     }
 
     fn place(&self, number: u64) -> Option<usize> {
@@ -291,10 +299,6 @@ impl Keys {
         let range = [self.first, self.count()].map(u64::to_be_bytes);
         let outages = self.outages_ms.map(u64::to_be_bytes);
         [limits.as_flattened(), range.as_flattened(), outages.as_slice().as_flattened()].concat()
-    }
-
-    fn changes(&self, pages: impl Iterator<Item = u64>) -> KeyChanges {
-        KeyChanges { head: self.head(), pages: pages.map(|number| self.page(number)).collect() }
     }
 
     fn page(&self, number: u64) -> Page {
@@ -315,18 +319,30 @@ impl KeyChanges {
     /// Appends the changes as records, given the state machine's replies to the batch.
     pub(crate) fn append_records(&self, replies: &[Bytes], records: &mut Vec<RecordChange>) {
         records.push((HEAD.to_vec(), Some(self.head.clone())));
-        for page in &self.pages {
-            let mut value = page.answered.clone();
-            for (key, nth) in &page.unanswered {
-                key.encode(kept_reply(replies, *nth), &mut value);
-            }
-            let name = [PAGE, &page.number.to_be_bytes()].concat();
-            records.push((name, (!value.is_empty()).then_some(value)));
+        records.extend(self.pages.iter().map(|page| page.record(replies)));
+    }
+}
+
+impl Page {
+    fn record(&self, replies: &[Bytes]) -> RecordChange {
+        let mut value = self.answered.clone();
+        for (key, nth) in &self.unanswered {
+            key.encode(kept_reply(replies, *nth), &mut value);
         }
+        let name = [PAGE, &self.number.to_be_bytes()].concat();
+        (name, (!value.is_empty()).then_some(value))
     }
 }
 
 impl Key {
+    fn reply_bytes(&self) -> u64 {
+        self.reply.as_ref().map_or(0, |reply| reply.len() as u64)
+    }
+
+    fn encoded_len(&self) -> u64 {
+        KEY_BYTES + self.request.map_or(0, |_| 8) + self.reply_bytes()
+    }
+
     fn encode(&self, reply: Option<&[u8]>, to: &mut Vec<u8>) {
         to.extend_from_slice(&self.id);
         let time = self.time_unix_ms & !HAS_REQUEST | self.request.map_or(0, |_| HAS_REQUEST);

@@ -7,6 +7,7 @@ use prost::Message as _;
 use prost::encoding::{WireType, encode_key, encode_varint};
 use telegraph_proto::raft as proto;
 
+use crate::consensus::apply::sessions::keys::encoded::{self, EncodedKeys};
 use crate::consensus::apply::sessions::keys::{KEYS_MAX_BYTES, Keys};
 use crate::consensus::apply::sessions::limits::LIMITS;
 use crate::consensus::apply::sessions::record::{
@@ -62,17 +63,34 @@ impl Sessions {
     /// Decodes a table of `length` bytes. Fails with `InvalidData` if the bytes are not a valid
     /// table.
     pub(crate) fn load(from: &mut dyn Read, length: u64) -> io::Result<Sessions> {
+        let mut keys = None;
+        let sessions = Sessions::load_after_keys(from, length, |mut from| {
+            Ok(keys.insert(Keys::load(&mut from)?).encoded_len())
+        })?;
+        Ok(Sessions { keys, ..sessions })
+    }
+
+    /// Fails if [`Sessions::load`] would, but does not hold the table of keys in memory.
+    pub(crate) fn verify(from: &mut dyn Read, length: u64) -> io::Result<()> {
+        Sessions::load_after_keys(from, length, |mut from| encoded::verify(&mut from)).map(drop)
+    }
+
+    /// Decodes the sessions. `read_keys` reads the table of keys, and returns its length.
+    fn load_after_keys(
+        from: &mut dyn Read,
+        length: u64,
+        read_keys: impl FnOnce(&mut dyn Read) -> io::Result<u64>,
+    ) -> io::Result<Sessions> {
         let mut from = BufReader::new(from.take(length));
         if from.fill_buf()?.first() != Some(&KEYS_MARK) {
             return Sessions::load_sessions(&mut from, length);
         }
         from.consume(1);
-        let keys = Keys::load(&mut from).map_err(|error| match error.kind() {
+        let keys_length = read_keys(&mut from).map_err(|error| match error.kind() {
             io::ErrorKind::UnexpectedEof => io::Error::new(io::ErrorKind::InvalidData, error),
             _ => error,
         })?;
-        let sessions = Sessions::load_sessions(&mut from, length - 1 - keys.encoded_len())?;
-        Ok(Sessions { keys: Some(keys), ..sessions })
+        Sessions::load_sessions(&mut from, length - 1 - keys_length)
     }
 
     fn load_sessions(from: &mut dyn Read, length: u64) -> io::Result<Sessions> {
@@ -87,6 +105,19 @@ impl Sessions {
         }
         let table = proto::SessionTable::decode(bytes.as_slice());
         table.map_err(Malformed::from).and_then(read_table).map_err(invalid)
+    }
+}
+
+impl EncodedKeys {
+    /// Returns the number of bytes that [`EncodedKeys::write_marked`] writes.
+    pub(crate) fn marked_len(&self) -> u64 {
+        1 + self.encoded_len()
+    }
+
+    /// Writes the table as the beginning of a snapshot, which the sessions then follow.
+    pub(crate) fn write_marked(&self, to: &mut dyn Write) -> io::Result<()> {
+        to.write_all(&[KEYS_MARK])?;
+        self.write(to)
     }
 }
 

@@ -1,5 +1,6 @@
 //! The table of keys with its records and snapshots.
 
+use super::encoded::{EncodedKeys, verify};
 use super::*;
 
 #[derive(Debug, Default, PartialEq)]
@@ -54,6 +55,10 @@ impl Table {
         self.keys.write(&mut image).unwrap();
         assert_eq!(image.len() as u64, self.keys.encoded_len());
         assert!(Keys::load(&mut image.as_slice()).unwrap() == self.keys);
+
+        let (mut rest, mut copy) = (records, Vec::new());
+        EncodedKeys::take(&mut rest).unwrap().unwrap().write(&mut copy).unwrap();
+        assert!(rest.is_empty() && copy == image);
         image
     }
 }
@@ -97,6 +102,11 @@ fn the_format_is_pinned_and_damage_is_refused() {
     assert!(table.records.keys().eq([&b"keys/\0\0\0\0\0\0\0\0"[..], b"session/keys"]));
     assert!((0..image.len()).all(|length| Keys::load(&mut &image[..length]).is_err()));
     assert!(Keys::load(&mut [&head[..], &six, &six].concat().as_slice()).is_err());
+    assert!((0..image.len()).all(|length| verify(&mut &image[..length]).is_err()));
+    assert!(verify(&mut [&head[..], &six, &six].concat().as_slice()).is_err());
+    let mut surplus = Vec::from_iter(table.records.clone());
+    surplus.push(([PAGE, &1_u64.to_be_bytes()].concat(), six));
+    assert!(EncodedKeys::take(&mut surplus).is_err());
     assert!(Keys::read(&[(HEAD.to_vec(), head)]).is_err());
 }
 
