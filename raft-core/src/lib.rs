@@ -142,8 +142,8 @@
 //!   starts a new cluster from one surviving member, and needs no backup. Writes that this member
 //!   lacks are lost.
 //! - Retries are deduplicated only within a session or with an idempotency key, and only
-//!   [until it expires](guide::guarantees#writes). By default, a cluster takes 436 new keys a
-//!   second. [`Node::set_key_limits`] changes their number and lifetime.
+//!   [until it expires](guide::guarantees#writes). By default, a cluster makes room for up to
+//!   3,000 new keys a second. [`Node::set_key_limits`] fixes their number and lifetime.
 //! - An unreachable member is never removed automatically, because it may return. With an
 //!   [`Assembly`], the cluster does add voters up to the expected number, replace a wiped node, and
 //!   promote a standby in place of a voter that has been down for long.

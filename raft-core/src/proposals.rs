@@ -4,6 +4,7 @@
 //! - `streams.rs`: streams of commands to leaders on other nodes.
 //! - `proposer.rs`: checks and limits on the leader, before a command goes to consensus.
 //! - `line.rs`: the commands that wait on an overloaded leader, outside the log.
+//! - `key_limits.rs`: keeps the leader's limits of keys from replacing an operator's.
 //!
 //! When the leader is lost, `forward.rs` sends a command again if it was certainly not proposed.
 //! The outcome of all others is unknown, and their callers receive that as an error. The streams,
@@ -15,6 +16,7 @@
 
 pub(crate) mod forward;
 pub(crate) mod founding;
+pub(crate) mod key_limits;
 pub(crate) mod line;
 pub(crate) mod proposer;
 pub(crate) mod streams;

@@ -37,6 +37,7 @@ mod cluster {
     mod fence;
     mod identities;
     mod inline;
+    mod key_growth;
     mod keys;
     mod limits;
     mod logged;

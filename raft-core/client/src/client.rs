@@ -115,7 +115,7 @@ impl Client {
     /// Another command under the same key fails with [`ProposeError::KeyReused`]. If a retry can
     /// differ, as by a fresh id or the time, use [`Client::propose_request`].
     ///
-    /// By default, a cluster sustains about 430 new keys a second, and refuses more with
+    /// By default, a cluster makes room for up to 3,000 new keys a second, and refuses more with
     /// [`ProposeError::Overloaded`]. A member raises that with `Node::set_key_limits`.
     pub async fn propose_once(
         &self,

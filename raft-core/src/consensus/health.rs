@@ -3,9 +3,11 @@
 use std::sync::atomic::Ordering;
 
 use raft_core_wire::position::Position;
+use tokio::sync::watch;
 
 use crate::consensus::Engine;
 use crate::consensus::apply::kept_store::KeptStore;
+use crate::consensus::apply::sessions::keys::growth::Usage;
 use crate::consensus::catch_up::{Report, Standing};
 use crate::types::build_id::BuildId;
 
@@ -79,6 +81,11 @@ impl Engine {
     /// Returns the log time until which three quarters of the room for keys are taken.
     pub(crate) fn keys_scarce_until(&self) -> u64 {
         self.progress.keys_scarce_until.load(Ordering::Relaxed)
+    }
+
+    /// Watches the table of keys. The value is present while its size may have to change.
+    pub(crate) fn key_usage(&self) -> watch::Receiver<Option<Usage>> {
+        self.progress.key_usage.subscribe()
     }
 
     /// Returns whether entries are applied by the rules of 0.1.2.

@@ -3,15 +3,15 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use bytes::Bytes;
-use raft_core_wire::command::Command;
-use raft_core_wire::rpc::propose::{Propose as _, deadline, wire_command};
+use raft_core_wire::rpc::propose::{Propose as _, deadline};
 use telegraph_proto::raft as proto;
 use tokio::time::Instant;
 
-use crate::consensus::apply::sessions::keys::{DEFAULT_LIMITS, KEYS_MAX};
+use crate::consensus::apply::sessions::keys::KEYS_MAX;
+use crate::consensus::apply::sessions::keys::growth::{is_automatic, is_grown};
 use crate::error::KeyLimitsError;
 use crate::node::Node;
+use crate::proposals::key_limits::limits_entry;
 
 /// Bounds of the time for which keys are kept. Values outside are taken for a wrong unit.
 const KEEP_FOR: RangeInclusive<Duration> =
@@ -28,21 +28,20 @@ pub struct KeyLimits {
 }
 
 impl Node {
-    /// Returns the limits that this member has applied, or `None` while it has the defaults.
+    /// Returns the limits that were set and that this member has applied, or `None` while the table
+    /// [sizes itself](crate::guide::guarantees#idempotency-keys).
     #[must_use]
     pub fn key_limits(&self) -> Option<KeyLimits> {
-        let metrics = &self.running.observer.metrics;
-        let keys = u32::try_from(metrics.keys_limit.get()).ok().filter(|keys| *keys > 0)?;
-        let keep_seconds = u32::try_from(metrics.keys_keep.get()).ok()?;
-        let is_set = proto::KeyLimits { keys, keep_seconds } != DEFAULT_LIMITS;
-        is_set.then(|| KeyLimits { keys, keep_for: Duration::from_secs(keep_seconds.into()) })
+        let limits = self.applied_key_limits().filter(|limits| !is_automatic(*limits))?;
+        let keep_for = Duration::from_secs(limits.keep_seconds.into());
+        Some(KeyLimits { keys: limits.keys, keep_for })
     }
 
-    /// Gives the keys of [`propose_once`](Node::propose_once) a table of their own, on all members
-    /// and for all clients. It holds `keys` keys, each for at least `keep_for` after its command
-    /// (rounded up to seconds), and so sustains `keys / keep_for` new ones. While it is full, new
-    /// keys fail with [`Overloaded`](crate::error::ProposeError::Overloaded);
-    /// none is forgotten early.
+    /// Gives the table of the keys of [`propose_once`](Node::propose_once) a fixed size, on all
+    /// members and for all clients. It holds `keys` keys, each for at least `keep_for` after its
+    /// command (rounded up to seconds), and so sustains `keys / keep_for` new ones. While it is
+    /// full, new keys fail with [`Overloaded`](crate::error::ProposeError::Overloaded); none is
+    /// forgotten early.
     ///
     /// ```no_run
     /// # use std::time::Duration;
@@ -55,6 +54,9 @@ impl Node {
     /// The limits are replicated state. Call this on any member, or on all at each start: unchanged
     /// limits write nothing. Changed ones also apply to the keys in the table. `keep_for` must
     /// exceed the time for which a key is retried, including the timeout of `propose_once`.
+    ///
+    /// 131,072 keys for five minutes are the default, with which the table sizes itself again. If
+    /// you ask for exactly a size that it can grow to, you get room for one more key.
     pub async fn set_key_limits(
         &self,
         keys: u32,
@@ -66,17 +68,25 @@ impl Node {
         }
         let (began, deadline) = (Instant::now(), deadline(timeout));
         let keep_seconds = keep_for.as_secs() as u32 + u32::from(keep_for.subsec_nanos() > 0);
-        self.read_before_proposing(timeout).await?;
-        let metrics = &self.running.observer.metrics;
-        let in_force = [metrics.keys_limit.get(), metrics.keys_keep.get()];
-        if in_force == [keys, keep_seconds].map(u64::from) {
-            return Ok(());
+        let mut limits = proto::KeyLimits { keys, keep_seconds };
+        // The leader would take these for its own, and change them.
+        if is_grown(limits) {
+            limits.keys += 1;
         }
-        let key_limits = Some(proto::KeyLimits { keys, keep_seconds });
-        let session =
-            proto::Session { client_id: vec![0; 16].into(), key_limits, ..Default::default() };
-        let command = wire_command(Command::new(Bytes::new()), Some(session));
-        self.record(began, self.attempt(command, deadline).await)?;
+
+        self.read_before_proposing(timeout).await?;
+        let is_same =
+            |it: proto::KeyLimits| it == limits || (is_automatic(it) && is_automatic(limits));
+        if !self.applied_key_limits().is_some_and(is_same) {
+            self.record(began, self.attempt(limits_entry(limits), deadline).await)?;
+        }
         Ok(())
+    }
+
+    fn applied_key_limits(&self) -> Option<proto::KeyLimits> {
+        let metrics = &self.running.observer.metrics;
+        let keys = u32::try_from(metrics.keys_limit.get()).ok().filter(|keys| *keys > 0)?;
+        let keep_seconds = u32::try_from(metrics.keys_keep.get()).ok()?;
+        Some(proto::KeyLimits { keys, keep_seconds })
     }
 }

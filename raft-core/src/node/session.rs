@@ -57,7 +57,7 @@ impl Node {
     /// [`ProposeError::KeyReused`]. If a retry can differ, as by a fresh id or the time, use
     /// [`Node::propose_request`].
     ///
-    /// By default, a cluster sustains about 430 new keys a second, and refuses more with
+    /// By default, a cluster makes room for up to 3,000 new keys a second, and refuses more with
     /// [`ProposeError::Overloaded`]. [`Node::set_key_limits`] raises that.
     ///
     /// # Examples

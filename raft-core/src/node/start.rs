@@ -29,7 +29,7 @@ use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
 use crate::node::environment::Environment;
 use crate::node::leading::task::Leading;
-use crate::node::leading::{new_cluster, old_tables, wake_up};
+use crate::node::leading::{key_table, new_cluster, old_tables, wake_up};
 use crate::node::own_address::try_own_address;
 use crate::node::parts::NodeParts;
 use crate::node::running::Running;
@@ -289,10 +289,12 @@ impl Starting {
     }
 }
 
-/// Starts the tasks that give a cluster the present rules, and a new one strict mode.
+/// Starts the tasks that give a cluster the present rules and room for keys, and a new one strict
+/// mode.
 fn start_founding(running: &Running) {
     let Running { leading, members, forward, .. } = running;
     leading.tasks.spawn(Arc::clone(&forward.proposer.founding).run());
+    leading.tasks.spawn(key_table::run(leading.clone(), members.clone()));
     if forward.proposer.has_strict_mode() {
         leading.tasks.spawn(new_cluster::run(leading.clone(), members.clone()));
     }

@@ -29,6 +29,7 @@ use crate::consensus::refusal::NotLeading;
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::proposals::founding::Founding;
+use crate::proposals::key_limits::LimitsGate;
 use crate::proposals::line::{Line, Offer, Pending, Waiter};
 use crate::runtime::tasks::TaskSet;
 use crate::storage::disk_space::LowDisk;
@@ -71,6 +72,7 @@ pub(crate) struct Proposer {
     /// Whether the first command of a new cluster still waits for strict mode.
     pub(crate) awaits_strict_mode: AtomicBool,
     pub(crate) founding: Arc<Founding>,
+    limits_gate: LimitsGate,
     awaited_versions: Mutex<Option<(Awaited, Instant)>>,
 }
 
@@ -98,6 +100,7 @@ impl Proposer {
             awaits_strict_mode: typed.as_ref().is_some_and(|typed| typed.has_strict_mode).into(),
             typed,
             frees_space: machine.frees_space,
+            limits_gate: LimitsGate::default(),
             awaited_versions: Mutex::default(),
             in_flight: InFlight::new(Load { commands, bytes }, usual),
             line,
@@ -224,7 +227,14 @@ impl Proposer {
         let Offer { command, term, .. } = offer;
         let serving_since_unix_ms = self.engine.serving_since(time_unix_ms);
         let command = Command { time_unix_ms, decodable, serving_since_unix_ms, ..command };
-        match self.engine.submit(&command, term, permit).await {
+        let submitted = match command.session.as_ref().and_then(|session| session.key_limits) {
+            Some(limits) => {
+                let gate = &self.limits_gate;
+                Box::pin(gate.submit(&self.engine, (&command, limits), term, permit)).await
+            }
+            None => self.engine.submit(&command, term, permit).await,
+        };
+        match submitted {
             Ok(submitted) => Pending::Submitted(submitted),
             Err(why) => Pending::Answered(Err(why)),
         }

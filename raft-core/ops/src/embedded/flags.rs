@@ -127,9 +127,9 @@ pub struct ClusterFlags {
     #[command(flatten)]
     credentials: Credentials,
     /// Have room for this many idempotency keys. Divided by --idempotency-ttl, it is the rate of
-    /// new keys, which is 436 a second without both flags. This sets the limit of the whole
-    /// cluster, which stays when the flag is removed, and is set or lowered only when all voters
-    /// have the flag.
+    /// new keys. Without both flags, the room grows for up to 3,000 a second. This sets the limit
+    /// of the whole cluster, which stays when the flag is removed, and is set or lowered only when
+    /// all voters have the flag.
     #[arg(long, value_name = "NUMBER", help_heading = "Limits")]
     #[arg(value_parser = value_parser!(u32).range(1..=1 << 25))]
     pub(crate) idempotency_keys: Option<u32>,

@@ -23,8 +23,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(250);
 /// What keys have at best with the default limits.
 const DEFAULTS: KeyFlags = KeyFlags { keys: 131_072, ttl_seconds: 24 * 3600 };
 
-/// What keys have at least with the default limits, which decides their rate.
-const LEAST: KeyFlags = KeyFlags { ttl_seconds: 300, ..DEFAULTS };
+/// New keys a second for which the default table grows, if their replies are short.
+const DEFAULT_RATE: u64 = 3000;
 
 /// Time between two looks at the room for keys. A burst can fill the default table in ten seconds.
 const ROOM_INTERVAL: Duration = Duration::from_millis(500);
@@ -48,12 +48,11 @@ fn rate(limits: KeyFlags) -> u64 {
 fn log_rate(wanted: KeyFlags) {
     let KeyFlags { keys, ttl_seconds } = wanted;
     let allowed = format!("the flags allow {} new idempotency keys a second", rate(wanted));
-    if rate(wanted) < rate(LEAST) {
+    if rate(wanted) < DEFAULT_RATE {
         tracing::warn!(
             keys,
             ttl_seconds,
-            "{allowed}, fewer than the {} without them; {REMEDY}",
-            rate(LEAST)
+            "{allowed}, fewer than the {DEFAULT_RATE} that are possible without them; {REMEDY}"
         );
     } else {
         tracing::info!(
@@ -83,11 +82,11 @@ async fn watch_room(replica: &Replica) {
         }
 
         *next = Instant::now() + WARNING_PAUSE;
-        let in_force = replica.key_limits().unwrap_or(LEAST);
+        let in_force = replica.key_limits();
         tracing::warn!(
-            keys = in_force.keys,
-            ttl_seconds = in_force.ttl_seconds,
-            keys_per_second = rate(in_force),
+            keys = in_force.map(|limits| limits.keys),
+            ttl_seconds = in_force.map(|limits| limits.ttl_seconds),
+            keys_per_second = in_force.map(rate),
             "the table of idempotency keys {what}; {REMEDY}"
         );
     }

@@ -16,6 +16,7 @@ use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
 use crate::consensus::apply::history::{History, Sums};
 use crate::consensus::apply::repeats::Repeats;
 use crate::consensus::apply::replies::Replies;
+use crate::consensus::apply::sessions::keys::growth::Usage;
 use crate::consensus::apply::skipped::Skipped;
 use crate::consensus::apply::term_gaps::TermGaps;
 use crate::consensus::apply::volume::Volume;
@@ -44,6 +45,9 @@ pub(crate) struct Progress {
     pub(crate) keys_full_until: AtomicU64,
     /// Log time until which three quarters of that room are taken.
     pub(crate) keys_scarce_until: AtomicU64,
+    /// State of the table of keys while its size may have to change. It is updated before
+    /// `applied`.
+    pub(crate) key_usage: watch::Sender<Option<Usage>>,
     /// Whether entries are applied by the rules of 0.1.2.
     pub(crate) has_new_rules: AtomicBool,
     /// Whether the application has read or watched the state (`replication/commit_delay.rs`).
@@ -82,6 +86,7 @@ impl Progress {
             log_time_unix_ms: AtomicU64::new(0),
             keys_full_until: AtomicU64::new(0),
             keys_scarce_until: AtomicU64::new(0),
+            key_usage: watch::Sender::new(None),
             has_new_rules: AtomicBool::new(false),
             has_readers: AtomicBool::new(false),
             term_gaps: watch::Sender::default(),
@@ -188,6 +193,8 @@ impl Progress {
         engine_state.sessions.report(engine_records.time_unix_ms, &observer.metrics);
         self.keys_full_until.store(engine_state.sessions.keys_full_until(), Ordering::Relaxed);
         self.keys_scarce_until.store(engine_state.sessions.keys_scarce_until(), Ordering::Relaxed);
+        let usage = engine_state.sessions.key_usage(engine_records.time_unix_ms);
+        self.key_usage.send_if_modified(|last| std::mem::replace(last, usage) != usage);
         self.has_new_rules.store(engine_state.sessions.has_new_rules(), Ordering::Relaxed);
         if *self.term_gaps.borrow() != engine_records.term_gaps {
             self.term_gaps.send_replace(engine_records.term_gaps.clone());

@@ -1,6 +1,7 @@
 //! Reports the fill of both tables, to operators and to the leader's admission of keys.
 
 use crate::consensus::apply::sessions::Sessions;
+use crate::consensus::apply::sessions::keys::growth::Usage;
 use crate::telemetry::metrics::Metrics;
 
 /// Places in the table of sessions that idempotency keys leave free: a thirty-second of it.
@@ -21,6 +22,11 @@ impl Sessions {
             Some(keys) => keys.scarce_until(),
             None => self.room_is_at_most_until(self.limits.sessions as u64 / 4),
         }
+    }
+
+    /// Returns the state of the table of keys, if its size may have to change.
+    pub(crate) fn key_usage(&self, time_unix_ms: u64) -> Option<Usage> {
+        self.keys.as_ref()?.usage(time_unix_ms)
     }
 
     fn room_is_at_most_until(&self, places: u64) -> u64 {

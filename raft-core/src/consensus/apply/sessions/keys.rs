@@ -16,6 +16,7 @@
 //! key's time is set, the hash of its request (8 bytes) follows the index.
 
 pub(crate) mod encoded;
+pub(crate) mod growth;
 
 #[cfg(test)]
 mod tests;
@@ -60,6 +61,7 @@ pub(crate) const DEFAULT_LIMITS: KeyLimits =
 /// Invariants:
 /// - `queue` is in the order of the log, and so of time. The key at place `n` has the number
 ///   `first + n`, and `numbers` has exactly the ids in `queue`.
+/// - `reply_bytes` is the length of all replies in `queue`.
 /// - No key leaves before `keep_seconds` have passed. A full table refuses new keys instead.
 /// - With the default limits of 0.1.2, a key under a day old leaves only if its room is needed.
 /// - Times are log time less `outages_ms`. That clock never goes back, because each outage is part
@@ -71,6 +73,7 @@ pub(crate) struct Keys {
     first: u64,
     queue: VecDeque<Key>,
     numbers: BTreeMap<ClientId, u64>,
+    reply_bytes: u64,
     /// Index of the reply in the current batch, by the number of each key that the batch added.
     unanswered: BTreeMap<u64, usize>,
     changed_pages: BTreeSet<u64>,
@@ -156,8 +159,12 @@ impl Keys {
     /// Returns the log time until which three quarters of the room are taken, or 0. Keys that would
     /// give way to new ones do not count.
     pub(crate) fn scarce_until(&self) -> u64 {
-        let most = self.limits.keys - self.limits.keys / 4;
-        let place = self.queue.len().checked_sub(most as usize);
+        self.young_until(self.limits.keys - self.limits.keys / 4)
+    }
+
+    /// Returns the log time until which that many keys cannot give way to new ones, or 0.
+    fn young_until(&self, keys: u32) -> u64 {
+        let place = self.queue.len().checked_sub(keys as usize);
         self.kept_until(place.and_then(|place| self.queue.get(place)))
     }
 
@@ -194,9 +201,14 @@ impl Keys {
             let leaves = |key: &mut Key| key.time_unix_ms.saturating_add(stays_ms) <= now_ms;
             let Some(old) = self.queue.pop_front_if(leaves) else { break };
             self.numbers.remove(&old.id);
+            self.reply_bytes -= old.reply_bytes();
             self.changed_pages.insert(self.first / PAGE_KEYS);
             self.first += 1;
         }
+        // A table whose limit was lowered gives its memory back as it empties.
+        let places = (self.queue.len() + 1).max(self.limits.keys as usize);
+        self.queue.shrink_to(places.next_power_of_two());
+
         // Old keys that await their removal after a limit was lowered take no room.
         if self.count() >= self.limits.keys.into() && !self.queue.front_mut().is_some_and(is_old) {
             return false;
@@ -223,6 +235,7 @@ impl Keys {
         for (number, nth) in std::mem::take(&mut self.unanswered) {
             if let Some(key) = self.place(number).and_then(|place| self.queue.get_mut(place)) {
                 key.reply = kept_reply(replies, nth).map(Box::from);
+                self.reply_bytes += key.reply_bytes();
             }
         }
     }
@@ -275,7 +288,8 @@ impl Keys {
         let queue = (0..count).map(|_| next(from)).collect::<io::Result<VecDeque<_>>>()?;
         let numbers: BTreeMap<_, _> = queue.iter().map(|key| key.id).zip(empty.first..).collect();
         check(numbers.len() == queue.len())?;
-        Ok(Keys { queue, numbers, ..empty })
+        let reply_bytes = queue.iter().map(Key::reply_bytes).sum();
+        Ok(Keys { queue, numbers, reply_bytes, ..empty })
     }
 
     /// Returns the table without its keys, and their number.

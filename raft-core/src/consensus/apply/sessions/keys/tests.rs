@@ -1,6 +1,7 @@
 //! The table of keys with its records and snapshots.
 
 use super::encoded::{EncodedKeys, verify};
+use super::growth::{is_automatic, is_grown};
 use super::*;
 
 #[derive(Debug, Default, PartialEq)]
@@ -137,4 +138,94 @@ fn the_format_of_the_new_rules_is_pinned_and_holds_older_keys() {
     let seven = [&id(7)[..], &numbers(&[(1 << 63) + 9, 1, 7, 7]), b"\xff\xff"].concat();
     let head = numbers(&[(1 << 63) + (3 << 32) + 2, 0, 2, 5]);
     assert_eq!(table.check(), [head, six, seven].concat());
+}
+
+/// Keys whose replies have a given length, without records.
+struct Flood {
+    keys: Keys,
+    next: u64,
+}
+
+impl Flood {
+    fn new() -> Flood {
+        let mut keys = Keys::default();
+        keys.enable_new_rules();
+        Flood { keys, next: 0 }
+    }
+
+    /// Adds keys that must all have room.
+    fn add(&mut self, count: u64, reply_bytes: usize, time: u64) {
+        let replies = [Bytes::from(vec![7; reply_bytes])];
+        for number in self.next..self.next + count {
+            assert!(self.keys.add(number_first(number), None, at(number), time, 0), "{number}");
+            self.keys.keep(&replies);
+        }
+        self.next += count;
+    }
+
+    /// Does what the leader does, and returns the limit.
+    fn resize(&mut self, time: u64) -> u32 {
+        if let Some(limits) = self.keys.usage(time).and_then(|usage| usage.wanted(time)) {
+            assert!(is_automatic(limits));
+            self.keys.set_limits(limits);
+        }
+        self.keys.limits().keys
+    }
+}
+
+/// Returns an id that sorts by its number, and so is quick to insert.
+fn number_first(number: u64) -> ClientId {
+    u128::from(number).to_be_bytes()
+}
+
+#[test]
+fn a_flood_grows_the_table_and_afterwards_it_gives_its_memory_back_and_keeps_keys_for_a_day() {
+    let mut flood = Flood::new();
+    flood.add(98_303, 16, 0);
+    assert_eq!(flood.resize(0), 131_072);
+    flood.add(1, 16, 0);
+    let grown = flood.resize(0);
+    assert!(grown > 3000 * 300, "{grown}");
+    flood.add(50_000, 16, 0);
+    assert_eq!(flood.resize(299_999), grown);
+
+    assert_eq!(flood.resize(300_000), 131_072);
+    assert_eq!(flood.keys.usage(300_000), None);
+    let quiet = number_first(flood.next);
+    flood.add(2000, 16, 300_000);
+    assert_eq!((flood.keys.count(), flood.keys.queue.capacity()), (131_072, 131_072));
+    flood.add(10_000, 16, 86_400_000);
+    assert!(flood.keys.find(&quiet).is_some());
+}
+
+#[test]
+fn longer_replies_lower_the_size_but_never_below_the_default() {
+    let mut flood = Flood::new();
+    flood.add(100_000, 0, 0);
+    assert_eq!(flood.resize(0), 1_015_901);
+    flood.add(5000, 2048, 0);
+    let lower = u64::from(flood.resize(0));
+    let each = 236 + 3 * 5000 * 2048 / 105_000;
+    assert!((240 << 20..=256 << 20).contains(&(lower * each)), "{lower}");
+
+    // Really storing such replies would take 100 MB.
+    flood.keys.reply_bytes = flood.keys.count() * 1000;
+    assert_eq!(flood.resize(0), 131_072);
+    assert_eq!(flood.resize(0), 131_072);
+}
+
+#[test]
+fn only_the_leaders_own_limits_are_changed_and_their_numbers_are_pinned() {
+    let limits = |keys, keep_seconds| KeyLimits { keys, keep_seconds };
+    assert!(is_grown(limits(163_855, 300)) && is_grown(limits(1_015_901, 300)));
+    for (keys, keep_seconds) in
+        [(131_072, 301), (131_084, 300), (262_144, 300), (1_015_901, 60), (1_048_672, 300)]
+    {
+        assert!(!is_automatic(limits(keys, keep_seconds)), "{keys}");
+    }
+
+    let mut flood = Flood::new();
+    flood.keys.set_limits(limits(4, 300));
+    flood.add(4, 0, 0);
+    assert_eq!([0, 300_000].map(|time| flood.resize(time)), [4, 4]);
 }
