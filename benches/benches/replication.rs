@@ -5,12 +5,15 @@
 //! explains the columns of the summary.
 //!
 //! With `KEYS_SECONDS=180`, only `propose_once` is measured, for about that long and with a table
-//! of 1,500,000 keys.
+//! of 1,500,000 keys. With `KEYS_PER_SECOND=3000` as well, the cluster has its default limits and
+//! gets new keys at that rate, and refusals are counted.
 
 #[path = "replication/case.rs"]
 mod case;
 #[path = "replication/members.rs"]
 mod members;
+#[path = "replication/steady_keys.rs"]
+mod steady_keys;
 #[path = "replication/trial.rs"]
 mod trial;
 
@@ -32,7 +35,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     let runtime = Runtime::new()?;
 
     let cases = if let Ok(seconds) = std::env::var("KEYS_SECONDS") {
-        vec![case::keys(Duration::from_secs(seconds.parse::<u64>()?.max(1)))]
+        let seconds = seconds.parse::<u64>()?.max(1);
+        if let Ok(rate) = std::env::var("KEYS_PER_SECOND") {
+            let offering = Box::pin(steady_keys::offer(rate.parse()?, seconds));
+            runtime.block_on(offering)?.iter().for_each(|line| summary.line(line));
+            return Ok(());
+        }
+        vec![case::keys(Duration::from_secs(seconds))]
     } else {
         disk_alone(&mut criterion, &mut summary);
         case::all()

@@ -125,7 +125,7 @@ impl<'c> Trial<'c> {
             ));
         }
         if case.kind == Kind::Keyed {
-            lines.push("  That needs raised key limits: the defaults allow 436 a second.".into());
+            lines.push("  That needs raised key limits.".into());
         }
         if !case.round_trip.is_zero() {
             let copy = |_| Link::copy(case.round_trip, case.bytes as u64).expect("loopback works");
