@@ -64,6 +64,7 @@ const EXPECTED: &[&str] = &[
     "retired",
     "shutdown",
     "slow disk",
+    "slow machine",
     "snapshot",
     "start",
     "transfer",

@@ -54,13 +54,14 @@ enum Strike {
     FullDisk,
     SlowDisk,
     HangingDisk,
+    SlowMachine,
     WrongClock,
     LostDirectory,
     RestoredDirectory,
 }
 
 /// Frequency of each kind, relative to the others.
-const WEIGHTS: [(Strike, u64); 23] = [
+const WEIGHTS: [(Strike, u64); 24] = [
     (Strike::Partition, 3),
     (Strike::OneWay, 3),
     (Strike::LoneLeader, 3),
@@ -81,6 +82,7 @@ const WEIGHTS: [(Strike, u64); 23] = [
     (Strike::FullDisk, 2),
     (Strike::SlowDisk, 1),
     (Strike::HangingDisk, 1),
+    (Strike::SlowMachine, 2),
     (Strike::WrongClock, 2),
     (Strike::LostDirectory, 2),
     (Strike::RestoredDirectory, 2),
@@ -176,6 +178,7 @@ impl Faults {
             Strike::DiskError | Strike::FullDisk | Strike::SlowDisk | Strike::HangingDisk => {
                 self.disturb_disk(strike, one);
             }
+            Strike::SlowMachine => self.slow_down(one),
             Strike::Crash if may_fall => {
                 self.log("crash", &format!("{one} is killed"));
                 self.world.stop(one, Stop::Kill).await;
@@ -209,7 +212,7 @@ impl Faults {
                 self.start(&on_duty).await;
             }
             Strike::Healing => {
-                self.log("healing", "network and disks work");
+                self.log("healing", "network, disks and state machines work");
                 self.heal();
             }
             Strike::Snapshot | Strike::Transfer => self.operate(strike, one).await,
@@ -219,6 +222,13 @@ impl Faults {
             Strike::LostDirectory => self.lose_directory(one).await,
             Strike::RestoredDirectory => self.restore_directory(one, &on_duty).await,
         }
+    }
+
+    /// Makes the state machine of a member slow, until the next healing or its next start.
+    fn slow_down(&mut self, id: NodeId) {
+        let time = Duration::from_millis(5 << self.random.below(7));
+        self.log("slow machine", &format!("{id} applies an entry in {time:?}"));
+        self.world.cluster.set_apply_time(id, time);
     }
 
     /// Makes the clock of a member wrong, and that of another one right again if more than a
@@ -295,6 +305,7 @@ impl Faults {
         for id in self.world.on_duty().into_keys() {
             self.world.disk(id).repair();
             self.world.cluster.set_write_time(id, Some(WRITE_TIME));
+            self.world.cluster.set_apply_time(id, Duration::ZERO);
         }
     }
 

@@ -18,7 +18,8 @@
 //! - crashes, and power losses that drop or tear what was not synced, also amid a vote or a start,
 //!   or of all members at once;
 //! - disks that fail, are full, slow or hang; directories that are lost, or restored from a copy;
-//! - clocks that are wrong by hours, transfers of leadership, snapshots, shutdowns.
+//! - slow state machines, clocks that are wrong by hours, transfers of leadership, snapshots,
+//!   shutdowns.
 //!
 //! Callers write and read meanwhile. Throughout, a term has one leader, a member votes once in a
 //! term, and what is committed stays and is on the disks of a majority. Then the faults end, and

@@ -161,8 +161,9 @@ impl World {
         if self.cluster.find(id).is_some() || !self.lives().contains_key(&id) {
             return;
         }
-        // A start waits for the disk, and so would the other faults for it.
+        // A start waits for the disk and the replay, and so would the other faults for it.
         self.cluster.set_write_time(id, Some(WRITE_TIME));
+        self.cluster.set_apply_time(id, Duration::ZERO);
         lock(&self.synced).insert(id, self.machines.state(id));
         match self.cluster.try_start(id).await {
             Ok(()) => {

@@ -206,10 +206,13 @@ impl Starting {
     }
 
     fn start_machine(&self, machine: impl OnDiskStateMachine) -> Result<Machine, StartError> {
-        Machine::start(machine, self.storage.observer.fatal_error.clone()).map_err(|error| {
+        let fatal_error = self.storage.observer.fatal_error.clone();
+        let mut machine = Machine::start(machine, fatal_error).map_err(|error| {
             let why = format!("failed to start the state machine's thread: {error}");
             StartError::Engine(why.into())
-        })
+        })?;
+        machine.apply_time.clone_from(&self.options.apply_time);
+        Ok(machine)
     }
 
     fn engine_parts(&self, machine: &Machine, members: &MemberClient) -> EngineParts {

@@ -1,6 +1,9 @@
 //! Settings of a [`NodeBuilder`](crate::NodeBuilder) that the exhaustive `Config` cannot take.
 
+use std::time::Duration;
+
 use raft_core_wire::limits::NESTING_LEVELS;
+use tokio::sync::watch;
 
 use crate::types::changed_reply::AcceptedChanges;
 use crate::types::formation_veto::FormationVeto;
@@ -17,6 +20,8 @@ pub(crate) struct StartOptions {
     pub(crate) keep_old_rules: bool,
     /// Only the test kit turns this off, to get positions that are short and repeatable.
     pub(crate) terms_from_clock: bool,
+    /// Only the test kit sets this, to make the state machine take so long for each entry.
+    pub(crate) apply_time: Option<watch::Receiver<Duration>>,
     pub(crate) veto_formation: Option<FormationVeto>,
     pub(crate) max_nesting: u32,
     pub(crate) max_query_streams: u16,
@@ -36,6 +41,7 @@ impl Default for StartOptions {
             reads_through_node: false,
             keep_old_rules: false,
             terms_from_clock: true,
+            apply_time: None,
             max_nesting: NESTING_LEVELS,
             max_query_streams: 32,
             keep_log_bytes: 0,

@@ -10,9 +10,10 @@ mod tests;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
+use std::time::Duration;
 use std::{fmt, io};
 
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{Instrument as _, Span};
 
 use crate::consensus::apply::preload::Preload;
@@ -45,6 +46,9 @@ pub(crate) struct Machine {
     /// `None` unless the machine is typed.
     pub(crate) typed: Option<Arc<TypedSupport>>,
     pub(crate) frees_space: Option<FreesSpace>,
+    pub(crate) disk: Option<StoreDisk>,
+    /// Time that the test kit adds for each entry.
+    pub(crate) apply_time: Option<watch::Receiver<Duration>>,
 }
 
 struct Shared {
@@ -113,6 +117,8 @@ impl Machine {
             preload: Preload::new(),
             typed,
             frees_space,
+            disk,
+            apply_time: None,
         })
     }
 
@@ -157,6 +163,9 @@ impl Machine {
         entries: usize,
         job: impl FnOnce(&mut dyn OnDiskStateMachine) -> T + Send + 'static,
     ) -> io::Result<T> {
+        if let Some(apply_time) = &self.apply_time {
+            Box::pin(delay(apply_time, entries)).await;
+        }
         let inline_entries = &self.shared.inline_entries;
         if inline_entries.load(Ordering::Relaxed) >= INLINE_ENTRIES {
             inline_entries.store(0, Ordering::Relaxed);
@@ -201,6 +210,17 @@ impl Machine {
             );
         }
         !panicked
+    }
+}
+
+/// Waits for each entry in turn, so that a change of the time also affects the running batch.
+async fn delay(apply_time: &watch::Receiver<Duration>, entries: usize) {
+    for _ in 0..entries {
+        let time = *apply_time.borrow();
+        if time.is_zero() {
+            return;
+        }
+        tokio::time::sleep(time).await;
     }
 }
 

@@ -92,6 +92,12 @@ impl Cluster {
         self.host_of(id).write_time.set(longest);
     }
 
+    /// Makes the state machine of a member slow: each entry takes this much longer, also after a
+    /// restart and in virtual time. Zero ends that.
+    pub fn set_apply_time(&self, id: NodeId, time: Duration) {
+        self.host_of(id).apply_time.send_replace(time);
+    }
+
     fn pairs(&self) -> impl Iterator<Item = (NodeId, NodeId)> + '_ {
         let ids = || self.members().iter().chain(self.reserves()).map(|member| member.id);
         ids().flat_map(move |from| ids().filter(move |to| *to != from).map(move |to| (from, to)))

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use raft_core_base::disk::sim::SimDisk;
 use raft_core_wire::member::NodeId;
+use tokio::sync::watch;
 
 use crate::config::Config;
 use crate::node::environment::Environment;
@@ -33,6 +34,8 @@ pub(super) struct TestHost {
     pub(super) disk: Option<SimDisk>,
     /// Time that the disk takes in a simulation.
     pub(super) write_time: Arc<WriteTime>,
+    /// Time that the state machine takes for each entry, in addition to its own.
+    pub(super) apply_time: watch::Sender<Duration>,
 }
 
 /// Returns a configuration with timeouts that suit a busy machine.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use raft_core_base::disk::sim::SimDisk;
 use raft_core_base::disk::{Disk, RealDisk};
 use raft_core_wire::member::{Member, NodeId};
+use tokio::sync::watch;
 use tonic::service::Routes;
 
 use crate::config::Config;
@@ -246,12 +247,16 @@ impl ClusterPlan {
         });
         let services = self.services;
         let options = self.options;
+        let apply_times: BTreeMap<_, _> =
+            hosts.iter().map(|(id, host)| (*id, host.apply_time.subscribe())).collect();
         let launch: Launch = Box::new(move |id, directory, mut config, environment| {
             let machine = open(id, directory, &environment.disk);
             if let (Some(typed), 1) = (machine.typed_support(), config.readable_version) {
                 config.readable_version = typed.version;
             }
-            Node::start_as(config, Box::new(machine), services(id), environment, options.clone())
+            let apply_time = apply_times.get(&id).cloned();
+            let options = StartOptions { apply_time, ..options.clone() };
+            Node::start_as(config, Box::new(machine), services(id), environment, options)
         });
         Cluster {
             shared: Arc::new(Shared {
@@ -299,7 +304,8 @@ impl ClusterPlan {
             random: Arc::clone(random),
         };
         (self.replace)(id, &mut environment);
-        TestHost { host, environment, clock, disk, write_time }
+        let apply_time = watch::Sender::new(Duration::ZERO);
+        TestHost { host, environment, clock, disk, write_time, apply_time }
     }
 }
 
