@@ -181,6 +181,8 @@ pub(crate) struct Engine {
     summary: Arc<watch::Sender<StatusSummary>>,
     /// Last requested leadership transfer: the term of this node as leader, and the successor.
     last_transfer: Arc<watch::Sender<Option<(u64, NodeId)>>>,
+    /// Last term in which this node has found no reason to hand over after its election.
+    kept_term: Arc<AtomicU64>,
     rebuilds: u64,
     images: Arc<SnapshotBuild>,
     /// Present until a leader is known to have the history of a store that has lost its directory.
@@ -300,6 +302,7 @@ impl Engine {
             summary: Arc::default(),
             change_lock: ChangeLock::default(),
             last_transfer: Arc::default(),
+            kept_term: Arc::default(),
             inbound: Arc::new(inbound),
             raft,
             queue: Arc::new(rounds::Queue::new()),

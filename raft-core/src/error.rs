@@ -253,7 +253,7 @@ pub enum OperatorError {
     /// The requested successor, or every other voter, has not answered this leader recently.
     #[error(
         "cannot transfer leadership: no eligible voter has answered recently; retry later. A \
-         fenced voter is not eligible"
+         voter that is fenced or has fallen behind is not eligible"
     )]
     NoSuccessor,
     /// The members of this node are configured, so it has promised nothing.

@@ -81,6 +81,7 @@ mod chaos {
     mod failover;
     mod feed;
     mod hanging;
+    mod lagging;
     mod leading;
     mod lifetimes;
     mod narrow;

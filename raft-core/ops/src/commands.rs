@@ -38,7 +38,7 @@ pub const BACKUPS_PATH: &str = "backups_path";
 pub enum Command<T: Target, D: Destination> {
     /// Hand leadership to another voter.
     Transfer {
-        /// Name or id of the new leader [default: the voter with the most complete log].
+        /// Name or id of the new leader [default: the voter that keeps up best].
         member: Option<String>,
         #[command(flatten)]
         how: ChangeArgs<T>,

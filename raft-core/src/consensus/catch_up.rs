@@ -9,6 +9,7 @@
 //! its callers for that. Lag is a time, because a number of entries says nothing without the load.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -58,6 +59,8 @@ pub(crate) struct CatchUp {
     /// other less often.
     allowance: Duration,
     state: Mutex<State>,
+    /// Index of the last goal that was not reached in time. Each reply to the leader reads it.
+    overdue: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -85,7 +88,7 @@ struct Goal {
 impl CatchUp {
     /// Creates the record of a node that has just started, and so has not caught up.
     pub(crate) fn new(allowance: Duration) -> CatchUp {
-        CatchUp { allowance, state: Mutex::default() }
+        CatchUp { allowance, state: Mutex::default(), overdue: AtomicU64::new(0) }
     }
 
     /// Records a report, at a moment when this node has `applied` so much.
@@ -123,6 +126,12 @@ impl CatchUp {
         }
     }
 
+    /// Returns the index that this node is overdue to apply. Below it, the node is known to have
+    /// fallen behind. A node that has only just started has neither done that nor caught up.
+    pub(crate) fn overdue_index(&self) -> u64 {
+        self.overdue.load(Ordering::Relaxed)
+    }
+
     fn judge(&self, state: &mut State, applied: Position) {
         let fallen_behind = LAG_FALLEN_BEHIND + self.allowance;
         while let Some(goal) = state.goals.front() {
@@ -130,6 +139,8 @@ impl CatchUp {
                 state.current_at = Some(goal.at);
             } else if goal.at.elapsed() <= fallen_behind {
                 break;
+            } else {
+                self.overdue.fetch_max(goal.index, Ordering::Relaxed);
             }
             state.goals.pop_front();
         }

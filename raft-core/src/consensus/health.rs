@@ -37,6 +37,11 @@ impl Engine {
         self.inbound.catch_up.standing(own)
     }
 
+    /// Returns the index below which this node has fallen behind its cluster.
+    pub(crate) fn overdue_index(&self) -> u64 {
+        self.inbound.catch_up.overdue_index()
+    }
+
     /// Returns the store that waits for a leader with its history, if there is one.
     pub(crate) fn kept_store(&self) -> Option<KeptStore> {
         self.kept_store.borrow().clone()

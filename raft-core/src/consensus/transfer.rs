@@ -10,6 +10,7 @@ use raft_core_wire::member::NodeId;
 use tokio::time::Instant;
 
 use crate::consensus::Engine;
+use crate::consensus::types::position;
 
 /// Number of timeouts in which a further successor must be found: for an election, and its answer.
 const CHECKS: u32 = 3;
@@ -19,18 +20,31 @@ const CHECKS: u32 = 3;
 const HOLD: Duration = Duration::from_secs(10 * 60);
 
 impl Engine {
-    /// Returns the other voters that have answered recently, those with the longest log first.
-    /// Fenced ones are left out. Empty unless this node leads.
+    /// Returns the voters that could take over: first the one with the fewest entries to receive
+    /// and to apply. Left out are those that have not answered recently, are fenced, or have fallen
+    /// behind. Empty unless this node leads. Every transfer chooses among these.
     pub(crate) fn successors(&self) -> Vec<NodeId> {
+        let metrics = &self.observer.metrics;
+        let us = self.view.us();
+        let voters = self.view.seen().voters();
+        let is_fit = |id: NodeId| {
+            let peer = metrics.peer(id);
+            !peer.is_fenced.load(Ordering::Relaxed)
+                && !peer.has_fallen_behind.load(Ordering::Relaxed)
+        };
+
         let mut replicated = self.view.replicated();
-        let (us, voters) = (self.view.us(), self.view.seen().voters());
         // openraft lists the leader among its replication targets.
         replicated.retain(|(id, _)| {
             let votes = voters.iter().any(|voter| voter.id == *id);
-            let is_fenced = || self.observer.metrics.peer(*id).is_fenced.load(Ordering::Relaxed);
-            *id != us && votes && self.view.lag(*id).is_some() && !is_fenced()
+            *id != us && votes && self.view.lag(*id).is_some() && is_fit(*id)
         });
-        replicated.sort_by_key(|(_, last)| std::cmp::Reverse(*last));
+        // The keys are cached, because replies change them meanwhile.
+        replicated.sort_by_cached_key(|(id, last)| {
+            let received = last.map_or(0, |last| last.index);
+            let applied = metrics.peer(*id).applied.get();
+            std::cmp::Reverse((received.saturating_add(applied), received))
+        });
         replicated.into_iter().map(|(id, _)| id).collect()
     }
 
@@ -50,8 +64,8 @@ impl Engine {
         self.ask_successor(to).await
     }
 
-    /// Requests a transfer for which no other successor would do.
-    pub(crate) async fn transfer_to_favourite(&self, to: NodeId) {
+    /// Requests a transfer for which no other successor would do, and which priorities may undo.
+    pub(crate) async fn offer_leadership(&self, to: NodeId) {
         // Fails only if consensus has stopped.
         self.ask_successor(to).await;
     }
@@ -59,6 +73,31 @@ impl Engine {
     async fn ask_successor(&self, to: NodeId) -> bool {
         self.inbound.heard.record_transfer(to, self.term());
         self.raft.trigger().transfer_leader(to).await.is_ok()
+    }
+
+    /// Returns the last leader from which this node has had a message.
+    pub(crate) fn last_followed(&self) -> Option<NodeId> {
+        self.inbound.heard.subscribe().borrow().map(|last| last.leader)
+    }
+
+    /// Returns whether this node was elected with a backlog, and may yet hand over for that reason.
+    /// It then takes no command, whose caller would have to wait for that backlog all the same.
+    pub(crate) fn may_hand_over_backlog(&self) -> bool {
+        let term = self.term();
+        if self.kept_term.load(Ordering::Relaxed) == term {
+            return false;
+        }
+        let Some(committed) = self.view.seen().committed.map(position) else { return false };
+        let applied = self.progress.applied.borrow().unwrap_or_default();
+
+        // The entry with which a leader begins its term is no backlog.
+        let inherited = committed.index.saturating_sub(u64::from(committed.term == term));
+        applied.term < term && applied.index < inherited
+    }
+
+    /// Records that no other voter would serve sooner than this new leader of `term`.
+    pub(crate) fn keep_leadership(&self, term: u64) {
+        self.kept_term.store(term, Ordering::Relaxed);
     }
 
     /// Returns whether a change of the members is under way.

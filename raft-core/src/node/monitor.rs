@@ -8,6 +8,7 @@ mod disk;
 mod distance;
 mod fence;
 mod hold;
+mod lagging;
 mod member_list;
 pub(crate) mod membership;
 mod preference;
@@ -15,7 +16,6 @@ mod reachability;
 mod reconcile;
 mod relief;
 mod replies;
-mod stalled_apply;
 mod stalled_disk;
 mod status;
 
@@ -33,6 +33,7 @@ use crate::node::disk_at_start;
 use crate::node::monitor::address::AddressAnnouncer;
 use crate::node::monitor::certificate::CertificateWatch;
 use crate::node::monitor::disk::DiskWatch;
+use crate::node::monitor::lagging::LagWatch;
 use crate::node::monitor::reachability::Reachability;
 use crate::node::monitor::reconcile::MembershipReconciler;
 use crate::node::monitor::stalled_disk::StallWatch;
@@ -44,13 +45,10 @@ use crate::reads::Reads;
 use crate::runtime::tasks::TaskSet;
 use crate::server::FormationService;
 use crate::telemetry::event::Event;
-use crate::types::status::{Role, StatusSummary};
+use crate::types::status::StatusSummary;
 
 /// Interval at which the log is asked whether it has failed.
 const LOG_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Interval at which a leader compares itself with the others, as often as they do with it.
-const STANDING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts the monitoring tasks of a node. Returns the TLS settings in use, which one of them
 /// updates.
@@ -87,8 +85,7 @@ pub(crate) fn start(
     tasks.spawn(async move { regaining.see_entries_regained(|| registry.has_met_others()).await });
     tasks.spawn(StallWatch::new(config, engine, &storage.log).run());
     tasks.spawn(stalled_disk::report(Arc::clone(&storage.log), observer.task_errors.clone()));
-    tasks.spawn(stalled_apply::run(engine.clone(), status.clone()));
-    tasks.spawn(follow_standing(engine.clone()));
+    tasks.spawn(LagWatch::new(config, engine.clone(), status.clone()).run());
     tasks.spawn(blocked_runtime::report(config.election_timeout_max, observer.task_errors.clone()));
     tasks.spawn(preference::run(engine.clone(), config.clone()));
     tasks.spawn(end_with_log(Arc::clone(&storage.log), tasks.clone()));
@@ -137,15 +134,6 @@ async fn end_with_log(log: Arc<dyn LogStore>, tasks: TaskSet) {
         if let Some(cause) = log.failed() {
             return tasks.fail(cause);
         }
-    }
-}
-
-/// Keeps the lag of a leader known, however seldom anybody asks for its readiness.
-async fn follow_standing(engine: Engine) {
-    let mut summary = engine.summary();
-    while summary.wait_for(|summary| summary.role == Role::Leader).await.is_ok() {
-        engine.standing();
-        sleep(STANDING_INTERVAL).await;
     }
 }
 

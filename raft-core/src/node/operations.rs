@@ -80,14 +80,14 @@ impl Node {
         }
     }
 
-    /// Transfers leadership to the given voter, or to the one with the most complete log, and
+    /// Transfers leadership to the given voter, or to the one that keeps up best, and
     /// returns the new leader. If that voter does not take over, this may be another one. No
     /// command can be proposed during the transfer: for less than an election timeout, plus one for
     /// each voter that does not take over.
     ///
     /// # Errors
     /// [`OperatorError::NoSuccessor`] if the given voter, or every other voter, has not answered
-    /// this leader recently.
+    /// this leader recently, is fenced, or has [fallen behind](Node::readiness).
     ///
     /// # Examples
     /// ```no_run

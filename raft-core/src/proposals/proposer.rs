@@ -187,6 +187,9 @@ impl Proposer {
             Ok(time_unix_ms) => time_unix_ms,
             Err(why) => return Pending::Answered(Err(why)),
         };
+        if self.engine.may_hand_over_backlog() {
+            return Pending::Answered(Err(NotLeading::NotNow));
+        }
         let is_application = command.session.as_ref().is_none_or(|session| session.sequence > 0);
         if is_application && self.engine.guards().refuse_commands() {
             return Pending::Answered(Err(NotLeading::NotNow));

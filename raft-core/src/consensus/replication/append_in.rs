@@ -220,6 +220,7 @@ impl InboundCalls {
 
     fn answer(&self, answer: AppendResult<TypeConfig>) -> proto::AppendReply {
         let clocks = self.clock.read(self.progress.log_time());
+        let applied_index = self.progress.applied.borrow().map_or(0, |applied| applied.index);
         proto::AppendReply {
             result: Some(wire_answer(answer)),
             low_disk: self.observer.low_disk.is_low(),
@@ -228,7 +229,8 @@ impl InboundCalls {
             log_clock_term: clocks.term,
             log_floor_unix_ms: clocks.floor.reached_ms,
             log_floor_applied_unix_ms: clocks.floor.applied_ms,
-            applied_index: self.progress.applied.borrow().map_or(0, |applied| applied.index),
+            applied_index,
+            has_fallen_behind: applied_index < self.catch_up.overdue_index(),
             leader_unreachable: self.observer.misses_leader.load(Ordering::Relaxed),
             leader_priority: self.observer.metrics.leader_priority.get() as u32,
             has_handed_over: self.observer.has_handed_over(),

@@ -149,6 +149,7 @@ impl AppendStream {
         }
         peer.outbound.progress.audit.record(peer.id, reply.audit, reply.is_fenced);
         peer.metrics.applied.set(reply.applied_index);
+        peer.metrics.has_fallen_behind.store(reply.has_fallen_behind, Ordering::Relaxed);
         peer.metrics.build.set(reply.build.into());
         peer.metrics.compared_index.set(reply.compared_index);
         peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);

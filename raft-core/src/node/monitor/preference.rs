@@ -36,7 +36,7 @@ pub(super) async fn run(engine: Engine, config: Config) {
         let fit = if leads { favourites(&engine, applied) } else { Vec::new() };
         if let Some(to) = waits.look(&fit, Instant::now()) {
             tracing::info!(to, "transferring leadership to a member with a higher priority");
-            engine.transfer_to_favourite(to).await;
+            engine.offer_leadership(to).await;
         }
     }
 }

@@ -40,6 +40,8 @@ pub(crate) struct PeerMetrics {
     pub(crate) never_votes: AtomicBool,
     /// Index of the last entry that the member reported as applied.
     pub(crate) applied: Gauge,
+    /// True if the member last reported that it has fallen behind by seconds.
+    pub(crate) has_fallen_behind: AtomicBool,
     /// Build that the member last reported; 0 if it is unknown.
     pub(crate) build: Gauge,
     /// Index after which the member last reported that it has compared no reply.
@@ -68,6 +70,7 @@ impl Default for PeerMetrics {
             has_handed_over: AtomicBool::new(false),
             never_votes: AtomicBool::new(false),
             applied: Gauge::default(),
+            has_fallen_behind: AtomicBool::new(false),
             build: Gauge::default(),
             compared_index: Gauge::default(),
             seed_upto: OnceLock::new(),
