@@ -20,7 +20,7 @@ pub fn voters(cluster: &ClusterStatus) -> String {
         (false, Some(_)) => {
             format!("{}, {} answer, but none leads", quorum.voters, quorum.answering)
         }
-        _ => in_words(quorum),
+        _ => in_words_with(quorum, unready_voters(cluster)),
     }
 }
 
@@ -88,18 +88,38 @@ pub fn spare(quorum: Quorum) -> Option<u32> {
     quorum.answering.checked_sub(quorum.voters / 2 + 1)
 }
 
+/// Works like [`spare`], but a voter that is not ready stands in for no other.
+pub(crate) fn spare_voters(cluster: &ClusterStatus) -> Option<u32> {
+    Some(spare(cluster.quorum?)?.saturating_sub(unready_voters(cluster)))
+}
+
+/// Counts the voters that answer, but fail a check.
+fn unready_voters(cluster: &ClusterStatus) -> u32 {
+    let voters = cluster.members.iter().filter(|it| it.is_voter);
+    let statuses = voters.filter_map(|it| it.status.as_ref());
+    statuses.map(|status| u32::from(status.checks.iter().any(|it| !it.is_met))).sum()
+}
+
 /// Describes the voters: `3, all answer, 1 of them may fail`.
 pub fn in_words(quorum: Quorum) -> String {
+    in_words_with(quorum, 0)
+}
+
+fn in_words_with(quorum: Quorum, unready: u32) -> String {
     let Quorum { voters, answering } = quorum;
     let answers = match answering {
         _ if answering == voters => "all answer".to_owned(),
         _ => format!("{answering} answer"),
     };
-    match spare(quorum) {
+    let ready = match unready {
+        0 => String::new(),
+        _ => format!(", {} ready", answering.saturating_sub(unready)),
+    };
+    match spare(quorum).map(|spare| spare.saturating_sub(unready)) {
         _ if voters == 0 => "none yet: no cluster was formed".to_owned(),
         None => format!("{voters}, {answers}, too few: no quorum"),
-        Some(0) => format!("{voters}, {answers}, none of them may fail"),
-        Some(spare) => format!("{voters}, {answers}, {spare} of them may fail"),
+        Some(0) => format!("{voters}, {answers}{ready}, none of them may fail"),
+        Some(spare) => format!("{voters}, {answers}{ready}, {spare} of them may fail"),
     }
 }
 
@@ -120,6 +140,23 @@ mod tests {
             assert_eq!(is_ready(&cluster), is_met);
             assert!(voters(&cluster).ends_with(words));
         }
+    }
+
+    #[test]
+    fn a_voter_that_is_not_ready_spares_no_other() {
+        let member = |is_met| {
+            let leader = Check { name: "leader".into(), is_met: true, detail: String::new() };
+            let applied = Check { name: "applied".into(), is_met, detail: String::new() };
+            let status = ManagerStatus { checks: vec![leader, applied], ..Default::default() };
+            Member { is_voter: true, status: Some(status), ..Member::default() }
+        };
+        let members = [true, true, false].map(member).into();
+        let quorum = Some(Quorum { voters: 3, answering: 3 });
+        let cluster = ClusterStatus { members, quorum, ..ClusterStatus::default() };
+
+        assert!(is_ready(&cluster));
+        assert_eq!(voters(&cluster), "3, all answer, 2 ready, none of them may fail");
+        assert_eq!(spare_voters(&cluster), Some(0));
     }
 
     #[test]

@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 use telegraph_proto::admin::{ChangeReply, Check, ClusterStatus, Member, Quorum};
 
 use crate::admin::membership::name;
-use crate::admin::overview::{in_words, own_status, problems, spare, without_quorum};
+use crate::admin::overview::{
+    in_words, own_status, problems, spare, spare_voters, voters, without_quorum,
+};
 use crate::program::Program;
 
 /// Prints a line of data.
@@ -76,7 +78,7 @@ pub fn print_members(noun: &str, cluster: &ClusterStatus, as_json: bool) {
         vec![name(member), vote.to_owned(), member.node_id.to_string(), address, service]
     }));
     table(&rows);
-    line(&format!("voters: {}", in_words(cluster.quorum.unwrap_or_default())));
+    line(&format!("voters: {}", voters(cluster)));
 }
 
 /// Prints what the node that was asked has found in order, and the problems of all nodes.
@@ -93,7 +95,13 @@ pub fn check_line(check: &Check) -> String {
     format!("[{}]{} {}", if check.is_met { '+' } else { '-' }, check.name, check.detail)
 }
 
-pub fn quorum_as_json(quorum: Quorum) -> Value {
+pub fn voters_as_json(cluster: &ClusterStatus) -> Value {
+    let mut json = quorum_as_json(cluster.quorum.unwrap_or_default());
+    json["spare"] = json!(spare_voters(cluster));
+    json
+}
+
+fn quorum_as_json(quorum: Quorum) -> Value {
     json!({ "voters": quorum.voters, "answering": quorum.answering, "spare": spare(quorum) })
 }
 

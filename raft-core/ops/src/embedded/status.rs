@@ -2,6 +2,11 @@
 
 use std::process::ExitCode;
 
+use crate::admin::membership::name;
+use crate::admin::observations::HOLD;
+use crate::admin::overview::{behind, is_ready, problems, role, voters};
+use crate::cli::output::{self, check_line, line, member_as_json, readiness_code, voters_as_json};
+use crate::program::Program;
 use serde_json::json;
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus};
 
@@ -45,7 +50,7 @@ pub(super) fn print_status(program: Program, cluster: &ClusterStatus, as_json: b
         let status = json!({
             "ready": is_ready(cluster),
             "cluster_id": hex::encode(&cluster.cluster_id),
-            "voters": quorum_as_json(cluster.quorum.unwrap_or_default()),
+            "voters": voters_as_json(cluster),
             "members": members,
             "problems": problems(cluster),
         });

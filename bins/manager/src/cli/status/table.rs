@@ -1,6 +1,6 @@
 //! Overview of all managers of a cluster, for people and as JSON.
 
-use raft_core_ops::cli::output::{check_line, member_as_json, print_observations, quorum_as_json};
+use raft_core_ops::cli::output::{check_line, member_as_json, print_observations, voters_as_json};
 use serde_json::{Value, json};
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member};
 use telegraph_service::admin::name;
@@ -16,7 +16,6 @@ const SECONDS_PER_DAY: u64 = 86_400;
 
 /// Prints the state of all managers. Returns whether the cluster serves its clients.
 pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
-    let quorum = cluster.quorum.unwrap_or_default();
     let asked = cluster.members.iter().find_map(|member| member.status.as_ref());
     let is_ready = is_ready(cluster);
     if as_json {
@@ -24,7 +23,7 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
         let all = json!({
             "ready": is_ready,
             "cluster_id": hex::encode(&cluster.cluster_id),
-            "voters": quorum_as_json(quorum),
+            "voters": voters_as_json(cluster),
             "managers": managers,
             "roster": confirmation(cluster).map(|it| {
                 json!({ "managers": it.managers, "confirming": it.confirming, "needed": it.needed })
@@ -53,7 +52,7 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
         false => print::line(&format!("cluster   {}", hex::encode(&cluster.cluster_id))),
     }
     print::line(&format!("voters    {}", voters(cluster)));
-    note_sole_voter(quorum.voters);
+    note_sole_voter(cluster.quorum.unwrap_or_default().voters);
     if let Some(status) = asked {
         let (all, online) = (status.accounts, status.accounts_online);
         print::line(&format!("accounts  {all}, {online} online"));
