@@ -42,3 +42,22 @@ async fn a_voter_that_catches_up_is_alive_but_unready_and_is_waited_for() {
     assert_eq!(nodes[1].exit_code().await, Some(0));
     behind.ready().await.add("afterwards").await;
 }
+
+#[tokio::test]
+async fn a_voter_that_has_only_just_fallen_behind_lets_no_other_restart() {
+    let site = Site::new("memory");
+    let start = |nth| site.serve("https", nth, &format!("--tokens tokens {}", site.flags(nth, 3)));
+    let nodes = join_all([0, 1, 2].map(|nth| start(nth).ready())).await;
+    let can_restart = |name| site.run(&format!("member can-restart {name} --data-dir n0"));
+    until("the permission", async || can_restart("n1").0 == 0).await;
+    until("the leader", async || site.run("transfer n0 --data-dir n0").0 == 0).await;
+
+    // For some seconds, the voter still calls itself caught up.
+    fs::write(site.path("hold-n2"), "").unwrap();
+    nodes[0].add("held").await;
+    let (code, why) = can_restart("n1");
+    assert!(code == 3 && why.ends_with("n2 is catching up"), "{why}");
+
+    fs::remove_file(site.path("hold-n2")).unwrap();
+    until("the permission", async || can_restart("n1").0 == 0).await;
+}

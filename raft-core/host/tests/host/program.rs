@@ -105,6 +105,14 @@ fn without_state(command: Command) -> Reply {
     }
 }
 
+/// Returns whether the file `hold` exists, or `hold-NAME` for this node alone.
+fn is_held() -> bool {
+    let arguments = std::env::var("ARGUMENTS").unwrap_or_default();
+    let name = arguments.split_whitespace().skip_while(|word| *word != "--name").nth(1);
+    let own = format!("hold-{}", name.unwrap_or_default());
+    ["hold", own.as_str()].iter().any(|file| std::path::Path::new(file).exists())
+}
+
 impl StateMachine for InMemory {
     type Command = Command;
     type Reply = Reply;
@@ -121,7 +129,7 @@ impl StateMachine for InMemory {
         if is_refused(&note) {
             return Reply::Done;
         }
-        while note == "held" && std::path::Path::new("hold").exists() {
+        while note == "held" && is_held() {
             std::thread::sleep(Duration::from_millis(10));
         }
         take_time();

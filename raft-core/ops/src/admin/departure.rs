@@ -5,9 +5,10 @@ use std::time::Duration;
 use raft_core::Node;
 use telegraph_proto::admin::change_request::Change;
 use telegraph_proto::admin::{ChangeRequest, ClusterStatus, ManagerStatus, Member, Replacement};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::admin::membership::{change_anywhere, name};
+use crate::admin::query::LocalNode;
 use crate::admin::status::{Describe, describe_all};
 use crate::program::Program;
 
@@ -16,6 +17,40 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// Time for one attempt to pass a vote. A change that has begun goes on after it.
 const PASS_TIMEOUT_MS: u32 = 1000;
+
+/// Time in which a member must apply what any other had applied. That is the lag up to which a node
+/// gets ready. Under load, members are never level at one moment.
+const CATCH_UP_TIME: Duration = Duration::from_secs(3);
+
+/// Finds out in several looks which members have caught up now. Their own word is not enough: it
+/// holds for seconds after a burst that they need much longer to receive.
+#[derive(Debug, Default)]
+struct Inquiry {
+    /// Highest applied index at the first look, and the time of that.
+    goal: Option<(u64, Instant)>,
+}
+
+impl Inquiry {
+    /// Marks the members that have not reached the goal as catching up. Returns `false` if only
+    /// that keeps a stop from being allowed, and they still have time.
+    fn settles(
+        &mut self,
+        cluster: &mut ClusterStatus,
+        is_allowed: impl Fn(&ClusterStatus) -> bool,
+    ) -> bool {
+        let statuses = cluster.members.iter().filter_map(|it| it.status.as_ref());
+        let furthest = statuses.map(|it| it.applied_index).max().unwrap_or_default();
+        let (goal, since) = *self.goal.get_or_insert((furthest, Instant::now()));
+
+        let seems_allowed = is_allowed(cluster);
+        for status in cluster.members.iter_mut().filter_map(|it| it.status.as_mut()) {
+            if status.applied_index < goal {
+                status.has_caught_up = Some(false);
+            }
+        }
+        !seems_allowed || is_allowed(cluster) || since.elapsed() >= CATCH_UP_TIME
+    }
+}
 
 /// Waits until this node can stop without taking the majority away, and to that end has the vote of
 /// an absent member passed to a standby. Its status must say that it was asked to stop. `on_wait`
@@ -30,7 +65,7 @@ pub async fn wait_until_expendable(
     for attempt in 0.. {
         // Until a vote has been passed for good, the old voters need their majority too.
         let is_passing = attempt > 0 && node.members().changing && node.reaches_leader();
-        let cluster = describe_all(node, describe).await;
+        let cluster = inquire(node, describe, own).await;
         if is_expendable(&cluster, own) && !is_passing {
             return;
         }
@@ -44,6 +79,18 @@ pub async fn wait_until_expendable(
                 ChangeRequest { timeout_ms: PASS_TIMEOUT_MS, change, ..Default::default() };
             // The next look shows the outcome.
             let _ = Box::pin(change_anywhere(node, program, request)).await;
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+/// Describes the members once it is known whether enough have caught up for `own` to stop.
+async fn inquire(node: &Node, describe: Describe<'_>, own: u64) -> ClusterStatus {
+    let mut inquiry = Inquiry::default();
+    loop {
+        let mut cluster = describe_all(node, describe).await;
+        if inquiry.settles(&mut cluster, |cluster| is_expendable(cluster, own)) {
+            return cluster;
         }
         sleep(PAUSE).await;
     }
@@ -101,9 +148,24 @@ fn is_expendable(cluster: &ClusterStatus, own: u64) -> bool {
     staying >= majority || is_lost || all_stop || none_is_away
 }
 
+/// Asks a node for the reason why these members cannot be restarted now, if there is one.
+pub(crate) async fn ask_for_restart(
+    node: &LocalNode,
+    names: &[String],
+) -> anyhow::Result<Option<String>> {
+    let mut inquiry = Inquiry::default();
+    loop {
+        let mut cluster = node.cluster().await?;
+        if inquiry.settles(&mut cluster, |cluster| obstacle_to_restart(cluster, names).is_none()) {
+            return Ok(obstacle_to_restart(&cluster, names));
+        }
+        sleep(PAUSE).await;
+    }
+}
+
 /// Returns the reason why these members cannot be restarted one at a time, if there is one. Only
 /// voters that are ready count, because one that still catches up confirms no write.
-pub fn obstacle_to_restart(cluster: &ClusterStatus, names: &[String]) -> Option<String> {
+fn obstacle_to_restart(cluster: &ClusterStatus, names: &[String]) -> Option<String> {
     let voters = Vec::from_iter(cluster.members.iter().filter(|member| member.is_voter));
     let ready = Vec::from_iter(voters.iter().filter(|it| is_ready(it)));
     // An unknown name may be a voter's that is mistyped.
@@ -200,11 +262,37 @@ mod tests {
         assert!(obstacle_to_restart(&cluster, &["0".into()]).is_some());
     }
 
-    #[test]
-    fn a_voter_that_says_that_it_keeps_up_counts_whenever_it_was_asked() {
-        let mut cluster = cluster_of(&[Runs, Runs, Runs]);
-        cluster.members[2].status.as_mut().unwrap().committed_index = 1;
-        assert_eq!(obstacle_to_restart(&cluster, &["0".into()]), None);
+    /// Asks whether three voters that call themselves caught up can spare the second. `applied`
+    /// returns their indexes at each look. Returns the answer, and the time that it took.
+    async fn can_spare(applied: fn(u64) -> [u64; 3]) -> (bool, Duration) {
+        let began = Instant::now();
+        let is_allowed = |it: &ClusterStatus| obstacle_to_restart(it, &["1".into()]).is_none();
+        let mut inquiry = Inquiry::default();
+        let mut look = 0;
+        loop {
+            let mut cluster = cluster_of(&[Runs, Runs, Runs]);
+            for (member, index) in cluster.members.iter_mut().zip(applied(look)) {
+                member.status.as_mut().unwrap().applied_index = index;
+            }
+            if inquiry.settles(&mut cluster, is_allowed) {
+                assert_eq!(is_expendable(&cluster, 1), is_allowed(&cluster));
+                return (is_allowed(&cluster), began.elapsed());
+            }
+            sleep(PAUSE).await;
+            look += 1;
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_voter_that_is_far_behind_a_burst_does_not_count_whatever_it_says() {
+        assert_eq!(can_spare(|look| [3000, 3000, 8 * look]).await, (false, CATCH_UP_TIME));
+        assert_eq!(can_spare(|_| [3000, 0, 3000]).await, (true, Duration::ZERO));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn voters_under_full_load_count_although_they_are_never_level() {
+        let loaded = |look: u64| [5, 4, 3].map(|ahead| (look + ahead) * 20_000);
+        assert_eq!(can_spare(loaded).await, (true, PAUSE * 2));
     }
 
     #[test]

@@ -10,7 +10,7 @@ use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_proto::admin::change_request::Change;
 use telegraph_proto::admin::{ChangeReply, ChangeRequest, Replacement};
 
-use crate::admin::departure::obstacle_to_restart;
+use crate::admin::departure::ask_for_restart;
 use crate::admin::overview::spare;
 use crate::cli::duration;
 use crate::cli::output::{
@@ -82,8 +82,8 @@ impl<T: Target> MemberCommand<T> {
             }
             Self::Remove { member, how, .. } => how.make(of, Change::Remove(member)).await,
             Self::CanRestart { members, target } => {
-                let cluster = target.node(of.program, Duration::ZERO)?.cluster().await?;
-                let obstacle = obstacle_to_restart(&cluster, &members);
+                let node = target.node(of.program, Duration::ZERO)?;
+                let obstacle = ask_for_restart(&node, &members).await?;
                 let json = json!({ "can_restart": obstacle.is_none(), "obstacle": obstacle });
                 let text = obstacle.as_ref().map_or("yes".into(), |why| format!("no: {why}"));
                 result(target.wants_json(), &json, &text);
