@@ -86,6 +86,9 @@ pub trait OnDiskStateMachine: Send + 'static {
     ///
     /// The replies are needed first because some of them are recorded: a proposal that is retried
     /// in a session gets the original reply, regardless of the member that receives it.
+    ///
+    /// Each member cuts its own batches, by the time that recent ones took. They have at most 1,024
+    /// entries.
     fn apply(
         &mut self,
         entries: &[Entry],

@@ -3,6 +3,7 @@
 pub(crate) mod attached;
 pub(crate) mod audit;
 pub(crate) mod batch;
+pub(crate) mod batch_size;
 pub(crate) mod engine_records;
 pub(crate) mod follow;
 pub(crate) mod history;
@@ -38,6 +39,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use tokio::time::Instant;
 
 use crate::consensus::apply::batch::{BatchError, DecidedBatch, NewerVersion};
+use crate::consensus::apply::batch_size::{BATCH_ENTRIES, BatchSize};
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
 use crate::consensus::apply::history::{Sums, add_commands, add_portable, add_replies, add_states};
 use crate::consensus::apply::machine::Machine;
@@ -57,7 +59,7 @@ use crate::consensus::types::{
 };
 use crate::consensus::wire::{Malformed, read_tombstones};
 use crate::runtime::fatal_error::FatalError;
-use crate::state_machine::{Entry, MachineError};
+use crate::state_machine::{Entry, MachineError, OnDiskStateMachine};
 use crate::storage::replies::ReplyPage;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::SnapshotFile;
@@ -66,10 +68,6 @@ use crate::telemetry::observer::Observer;
 
 /// openraft node with this crate's state machine.
 pub(crate) type Raft = openraft::Raft<TypeConfig, Applier>;
-
-/// Maximum number of entries applied in one transaction. It is large enough to spread the cost of a
-/// transaction, and small enough that the first caller does not wait long for the last one.
-pub(super) const BATCH_ENTRIES: usize = 1024;
 
 /// Maximum number of bytes of commands applied in one transaction.
 const BATCH_BYTES: usize = 4 << 20;
@@ -85,6 +83,7 @@ pub(crate) struct Applier {
     snapshots: SnapshotDir,
     offers: SnapshotOffers,
     engine_state: EngineState,
+    batch_size: BatchSize,
     /// Highest command version that the state machine reads.
     readable: u32,
     /// Share of time spent on writing a snapshot, in percent.
@@ -128,6 +127,7 @@ impl Applier {
             snapshots,
             offers,
             engine_state,
+            batch_size: BatchSize::new(),
             readable: u32::MAX,
             snapshot_share_percent: 100,
             progress,
@@ -290,9 +290,15 @@ impl Applier {
         self.observer.metrics.apply_entries.value(entries as u64);
         let bytes = transaction.decided.entries.iter().map(|entry| entry.payload.len()).sum();
         let given = Instant::now();
-        let committed = self.machine.run_apply(entries, |machine| transaction.run(machine)).await?;
+        let timed = |machine: &mut dyn OnDiskStateMachine| {
+            let began = Instant::now();
+            (transaction.run(machine), began.elapsed())
+        };
+        let (committed, worked) = self.machine.run_apply(entries, timed).await?;
         let committed = committed.map_err(|error| failed(&self.fatal_error, error))?;
 
+        // The wait for the machine's other jobs delays callers, but is no cost of the batch.
+        self.batch_size.record(entries, worked);
         let took = given.elapsed();
         self.observer.metrics.apply.time(took);
         self.progress.pace().add(Pace::of(Load { commands: entries, bytes }, took));
@@ -335,7 +341,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
             decided.map_err(|why| self.undecided(why))?;
             batch.responders.push(responder);
 
-            if batch.responders.len() >= BATCH_ENTRIES || batch.bytes >= BATCH_BYTES {
+            if batch.responders.len() >= self.batch_size.entries() || batch.bytes >= BATCH_BYTES {
                 self.apply_batch(batch).await?;
                 batch = self.next_batch();
             }

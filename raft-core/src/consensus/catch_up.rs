@@ -16,7 +16,7 @@ use std::time::Duration;
 use raft_core_wire::position::Position;
 use tokio::time::Instant;
 
-use crate::consensus::apply::BATCH_ENTRIES;
+use crate::consensus::apply::batch_size::BATCH_ENTRIES;
 
 /// Lag up to which a node has caught up. It spans a few reports, so that steady load permits it.
 const LAG_CAUGHT_UP: Duration = Duration::from_secs(3);

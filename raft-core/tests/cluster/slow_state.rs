@@ -10,7 +10,7 @@ use raft_core::{Context, ReadLevel, StateMachine, TypedNode};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
-use super::harness::TIMEOUT;
+use super::harness::{TIMEOUT, metric};
 
 /// Number of members that are applying a 0. They go on when it is reset.
 static HELD: AtomicUsize = AtomicUsize::new(0);
@@ -137,4 +137,33 @@ async fn long_reads_take_turns_and_a_panic_reaches_only_its_caller() {
     assert!(read.value == 4 && read.position >= written.position, "{read:?}");
     member.shutdown().await.unwrap();
     assert!(matches!(member.read_long(level, TIMEOUT, |_| ()).await, Err(ReadError::Stopped(_))));
+}
+
+/// Counts commands that take some milliseconds each.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Costly(u64);
+
+impl StateMachine for Costly {
+    type Command = u64;
+    type Reply = u64;
+
+    fn apply(&mut self, millis: u64, _: &Context) -> u64 {
+        std::thread::sleep(Duration::from_millis(millis));
+        self.0 += 1;
+        self.0
+    }
+}
+
+#[tokio::test]
+async fn the_replay_at_a_start_takes_costly_commands_a_few_at_a_time() {
+    let cluster = Cluster::of(1).start_typed::<Costly>().await;
+    for outcome in cluster.member(1).propose_batch(&[5; 300], TIMEOUT).await {
+        outcome.unwrap();
+    }
+    cluster.crash(1).await;
+    cluster.start(1).await;
+
+    assert_eq!(cluster.agree_on_state(|costly| costly.0).await, 300);
+    let batches = metric(&cluster.node(1), "raft_apply_batch_entries_count");
+    assert!(batches >= 20, "{batches} batches");
 }

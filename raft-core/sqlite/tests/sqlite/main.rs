@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)] // In tests, and in what they share.
 
+mod catch_up;
 mod chinook;
 mod cluster;
 mod disk;
