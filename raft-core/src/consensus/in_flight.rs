@@ -4,6 +4,9 @@
 //! time: a command enters the log only if those before it will be done well within its deadline.
 //! Until then it waits outside (`proposals/line.rs`), where it can still be refused for certain.
 //! An estimate that is too cautious, as after a pause, thus only delays a command by a few rounds.
+//!
+//! Reads and later commands wait for all that is in the log. So no deadline, however late, lets the
+//! log take more work than it needs to keep the cluster busy.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -12,6 +15,9 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::consensus::pace::{Load, Pace};
+
+/// Time of the work that the log may hold, unless the cluster needs longer for a single command.
+const BACKLOG_TIME: Duration = Duration::from_secs(2);
 
 /// Commands in flight.
 ///
@@ -44,6 +50,8 @@ struct State {
     /// Number of commands that `answered` does not hold back. It grows with each round that is no
     /// slower than usual, so that distance never throttles callers with short deadlines for long.
     granted: usize,
+    /// Time of the quickest answer since the last command that found the log empty, including it.
+    quickest: Duration,
     /// Time since which the cluster has worked on the entered commands without answering one.
     working_since: Option<Instant>,
 }
@@ -106,12 +114,19 @@ impl State {
         Load { commands: self.entered.commands + self.inherited, bytes: self.entered.bytes }
     }
 
+    /// Returns the longest time for which the log may hold work. A backlog that is shorter than the
+    /// way of a command would shrink with each round.
+    fn backlog_time(&self, usual: Duration) -> Duration {
+        BACKLOG_TIME.max(usual.max(self.quickest) * 2)
+    }
+
     fn note_answer(&mut self, entered_at: Instant, load: Load, usual: Duration) {
         let now = Instant::now();
         let time = now - entered_at;
         self.working_since = Some(now);
         // Entries are applied in order, so all earlier ones are done.
         self.inherited = 0;
+        self.quickest = if load.commands == 1 { time } else { self.quickest.min(time) };
 
         // A usual time sets no limit, unless a line would then pour into the log all at once.
         let is_usual = time <= usual;
@@ -130,9 +145,10 @@ impl Permit {
     }
 
     /// Lets the command enter the log, if that is empty or will be done in half of the time until
-    /// `deadline`. The other half is for the command itself, and for errors of the estimate.
+    /// `deadline`, and within the time of a backlog. The other half is for the command itself, and
+    /// for errors of the estimate.
     ///
-    /// Otherwise the command counts as waiting. Of those, only the oldest may ask again.
+    /// Otherwise the command counts as waiting. Of those, only the next in the line may ask again.
     pub(crate) fn enter(&mut self, deadline: Instant, applying: &impl Applying) -> bool {
         if matches!(self.stage, Stage::Entered(..)) {
             return true;
@@ -143,10 +159,11 @@ impl Permit {
         let was_waiting = matches!(self.stage, Stage::Waiting);
 
         let mut state = self.of.lock();
+        let allowed = half.min(state.backlog_time(self.of.usual));
         // A part of the running batch is done already. Counting it lets the next one be replicated
         // meanwhile, so the state machine never idles. The bound is for a long pause.
         let done = state.working_since.map_or(Duration::ZERO, |since| now - since);
-        let time = half + done.min(half / 2);
+        let time = allowed + done.min(allowed / 2);
         let is_next = was_waiting || state.waiting == 0;
         let is_empty = state.entered.commands == 0;
         let backlog = state.backlog();
@@ -255,8 +272,29 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_log_takes_work_for_half_of_a_deadline_and_one_command_in_any_case() {
         assert_eq!(fill(&roomy(), 4 * SECOND, 0).len(), 21);
-        assert_eq!(fill(&roomy(), 60 * SECOND, 0).len(), 301);
+        assert_eq!(fill(&roomy(), 2 * SECOND, 0).len(), 11);
         assert_eq!(fill(&roomy(), Duration::ZERO, 0).len(), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_deadline_lengthens_the_log_only_as_far_as_distance_requires() {
+        for (usual, expected) in [(SECOND / 10, 21), (4 * SECOND, 81)] {
+            let in_flight = InFlight::new(Load { commands: 1000, bytes: 1000 }, usual);
+            assert_eq!(fill(&in_flight, 60 * SECOND, 0).len(), expected);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn patient_commands_share_rounds_even_if_each_round_takes_seconds() {
+        let in_flight = roomy();
+        let mut sizes = Vec::new();
+        for _ in 0..4 {
+            let round = fill(&in_flight, 600 * SECOND, 0);
+            sizes.push(round.len());
+            advance(5 * SECOND).await;
+            round.into_iter().for_each(Permit::answered);
+        }
+        assert_eq!(sizes, [21, 43, 87, 101]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,8 +1,11 @@
 //! The commands that wait on the leader until the log is short enough for their deadlines.
 //!
-//! They leave in the order of their arrival. One that has waited for half of its time is refused.
-//! It was never proposed, so that is a certain failure. The limits of `in_flight.rs` include the
-//! waiting commands, and so bound the line.
+//! Commands with similar timeouts share a lane, which they leave in the order of their arrival. The
+//! lanes take turns, so that nobody waits behind the backlog of a more patient caller.
+//!
+//! A command that has waited for half of its time is refused. It was never proposed, so that is a
+//! certain failure. The limits of `in_flight.rs` include the waiting commands, and so bound the
+//! line.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +17,9 @@ use tokio::time::Instant;
 use crate::consensus::in_flight::{Applying, Permit};
 use crate::consensus::propose::{ProposalResult, Submitted};
 use crate::consensus::refusal::NotLeading;
+
+/// A lane, and the number of an arrival.
+type Place = (u32, u64);
 
 /// A command, and the conditions of its caller.
 #[derive(Debug)]
@@ -43,6 +49,8 @@ pub(crate) struct Waiter {
     pub(crate) offer: Offer,
     pub(crate) permit: Permit,
     pub(crate) caller: oneshot::Sender<Pending>,
+    /// The first lane is for timeouts below 8 s, and each further one for twice as much.
+    lane: u32,
     refused_at: Instant,
 }
 
@@ -50,9 +58,11 @@ impl Waiter {
     /// Returns the waiter for a command that has found no room now, and its caller's side.
     pub(crate) fn new(offer: Offer, permit: Permit) -> (Waiter, Pending) {
         let now = Instant::now();
-        let refused_at = now + offer.deadline.saturating_duration_since(now) / 2;
+        let timeout = offer.deadline.saturating_duration_since(now);
+        let lane = (timeout.as_secs() / 4).max(1).ilog2();
+        let refused_at = now + timeout / 2;
         let (caller, next) = oneshot::channel();
-        (Waiter { offer, permit, caller, refused_at }, Pending::Waiting(next))
+        (Waiter { offer, permit, caller, lane, refused_at }, Pending::Waiting(next))
     }
 
     fn refuse(self, answer: ProposalResult) {
@@ -63,43 +73,47 @@ impl Waiter {
     }
 }
 
-/// The waiting commands. `by_refusal` has exactly the numbers of `by_arrival`.
+/// The waiting commands. `by_refusal` has exactly the places of `by_place`.
 #[derive(Debug, Default)]
 pub(crate) struct Line {
-    by_arrival: BTreeMap<u64, Waiter>,
-    by_refusal: BTreeSet<(Instant, u64)>,
+    by_place: BTreeMap<Place, Waiter>,
+    by_refusal: BTreeSet<(Instant, Place)>,
     arrivals: u64,
+    /// The lane whose turn it is. An empty one leaves it to the next.
+    turn: u32,
 }
 
 impl Line {
     pub(crate) fn push(&mut self, waiter: Waiter) {
         self.arrivals += 1;
-        self.by_refusal.insert((waiter.refused_at, self.arrivals));
-        self.by_arrival.insert(self.arrivals, waiter);
+        let place = (waiter.lane, self.arrivals);
+        self.by_refusal.insert((waiter.refused_at, place));
+        self.by_place.insert(place, waiter);
     }
 
     /// Returns the time at which the next command is refused; `None` if none waits.
     pub(crate) fn next_refusal(&self) -> Option<Instant> {
-        debug_assert_eq!(self.by_refusal.len(), self.by_arrival.len());
+        debug_assert_eq!(self.by_refusal.len(), self.by_place.len());
         self.by_refusal.first().map(|(at, _)| *at)
     }
 
-    /// Takes the oldest command, if it may enter the log now.
+    /// Takes the command whose turn it is, if it may enter the log now.
     pub(crate) fn next(&mut self, applying: &impl Applying) -> Option<Waiter> {
         // This comes first, because even an empty log is of no use to a command without time.
         self.refuse_overdue();
 
         loop {
-            let mut oldest = self.by_arrival.first_entry()?;
-            let Waiter { offer, permit, caller, .. } = oldest.get_mut();
+            let place = self.next_place()?;
+            let Waiter { offer, permit, caller, .. } = self.by_place.get_mut(&place)?;
             let is_wanted = !caller.is_closed();
             if is_wanted && !permit.enter(offer.deadline, applying) {
                 return None;
             }
 
-            let (number, waiter) = oldest.remove_entry();
-            self.by_refusal.remove(&(waiter.refused_at, number));
+            let waiter = self.by_place.remove(&place)?;
+            self.by_refusal.remove(&(waiter.refused_at, place));
             if is_wanted {
+                self.turn = waiter.lane + 1;
                 return Some(waiter);
             }
         }
@@ -107,16 +121,21 @@ impl Line {
 
     /// Sends all commands back to their callers, who then look for the leader.
     pub(crate) fn send_back(&mut self, why: NotLeading) {
-        for waiter in std::mem::take(self).by_arrival.into_values() {
+        for waiter in std::mem::take(self).by_place.into_values() {
             waiter.refuse(Err(why));
         }
+    }
+
+    fn next_place(&self) -> Option<Place> {
+        let later = self.by_place.range((self.turn, 0)..).next();
+        later.or_else(|| self.by_place.first_key_value()).map(|(place, _)| *place)
     }
 
     fn refuse_overdue(&mut self) {
         let now = Instant::now();
         while self.next_refusal().is_some_and(|at| at <= now) {
-            let number = self.by_refusal.pop_first().map(|(_, number)| number);
-            if let Some(waiter) = number.and_then(|number| self.by_arrival.remove(&number)) {
+            let place = self.by_refusal.pop_first().map(|(_, place)| place);
+            if let Some(waiter) = place.and_then(|place| self.by_place.remove(&place)) {
                 waiter.refuse(Ok(Err(ProposeError::Overloaded)));
             }
         }

@@ -4,8 +4,8 @@
 use std::ops::Deref;
 use std::time::Duration;
 
-use raft_core::Node;
 use raft_core::testing::{Cluster, LogKind, TypedCluster, simulate_on_this_thread};
+use raft_core::{Node, ReadLevel};
 use raft_core_client::{ProposeError, SessionId};
 use raft_core_wire::rpc::propose::Propose;
 use raft_core_wire::rpc::reply::Outcome;
@@ -197,7 +197,7 @@ async fn callers_with_the_same_timeout_share_the_capacity_wherever_they_are() {
 async fn a_burst_with_long_deadlines_succeeds_whole_and_no_command_is_sent_twice() {
     let cluster = Narrow::start().await;
     for kind in [Kind::Plain, Kind::KeyTriedOnce, Kind::Session] {
-        let callers = cluster.callers(kind, 30 * SECOND).await;
+        let callers = cluster.callers(kind, 40 * SECOND).await;
         let logged = cluster.logged().await;
         // The second half finds a leader that knows how slow it is, and that has much to do.
         let mut calls = Vec::from_iter(callers.iter().flat_map(|it| it.burst(30, HEAVY)));
@@ -210,27 +210,56 @@ async fn a_burst_with_long_deadlines_succeeds_whole_and_no_command_is_sent_twice
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_patient_writer_delays_neither_reads_nor_the_writes_of_others() {
+    let cluster = Narrow::start().await;
+    let patient = Caller::new(&cluster.leader(), Kind::Plain, 60 * SECOND).await;
+    let other = Caller::new(&cluster.follower(), Kind::Plain, USUAL).await;
+    // This leaves fifteen seconds of work.
+    let backlog = patient.offer(4 * CAPACITY, 5, HEAVY).await;
+
+    for _ in 0..3 {
+        let write = other.burst(1, LIGHT);
+        cluster.follower().wait_for_read(ReadLevel::Linearizable, USUAL).await.unwrap();
+        assert_eq!(Tally::of(write).await.counts(), [1, 0, 0, 0]);
+    }
+    assert!(backlog.iter().any(|call| !call.is_finished()));
+    assert_eq!(Tally::of(backlog).await.counts(), [200, 0, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_patient_writer_gets_its_turn_among_hasty_ones() {
+    let cluster = Narrow::start().await;
+    let patient = Caller::new(&cluster.leader(), Kind::Plain, 20 * SECOND).await;
+    let hasty = Caller::new(&cluster.leader(), Kind::Plain, USUAL).await;
+    let write = async {
+        sleep(2 * SECOND).await;
+        Tally::of(patient.burst(20, HEAVY)).await
+    };
+    let (_, tally) = tokio::join!(hasty.offer(5 * CAPACITY, 15, HEAVY), write);
+    assert_eq!(tally.counts(), [20, 0, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn calls_that_wait_for_room_outlast_a_refusal_and_wait_outside_the_log() {
     let cluster = Narrow::start().await;
-    let patient = Caller::new(&cluster.leader(), Kind::Plain, TIMEOUT).await;
+    let patient = Caller::new(&cluster.leader(), Kind::Plain, 32 * SECOND).await;
     let mut callers = Vec::new();
     for kind in KINDS {
-        callers.push(Caller::new(&cluster.follower(), kind, 25 * SECOND).await);
+        callers.push(Caller::new(&cluster.follower(), kind, 18 * SECOND).await);
     }
-    // The others find twenty seconds of work before them.
-    let backlog = patient.offer(5 * CAPACITY, 5, HEAVY).await;
-    sleep(SECOND / 10).await;
+    // The others share its lane, and find more work before them than they wait for.
     let logged = cluster.logged().await;
+    let backlog = patient.offer(15 * CAPACITY, 1, HEAVY).await;
+    sleep(SECOND / 10).await;
     let calls = Vec::from_iter(callers.iter().map(|caller| caller.burst(1, LIGHT)));
-    sleep(5 * SECOND).await;
-    assert_eq!(cluster.logged().await, logged);
 
     for (kind, call) in KINDS.into_iter().zip(calls) {
         let waits = !matches!(kind, Kind::Plain | Kind::KeyTriedOnce);
         let expected = if waits { [1, 0, 0, 0] } else { [0, 1, 0, 0] };
         assert_eq!(Tally::of(call).await.counts(), expected, "{kind:?}");
     }
-    assert_eq!(Tally::of(backlog).await.counts(), [250, 0, 0, 0]);
+    assert_eq!(Tally::of(backlog).await.counts(), [150, 0, 0, 0]);
+    assert!(cluster.logged().await - logged <= 154, "no refusal is in the log");
 }
 
 #[tokio::test(start_paused = true)]
@@ -306,7 +335,8 @@ async fn commands_that_a_cut_off_leader_may_have_lost_are_repeated_at_the_next()
 #[tokio::test(start_paused = true)]
 async fn a_command_whose_reply_is_lost_and_whose_copies_are_refused_has_an_unknown_outcome() {
     let cluster = Narrow::start().await;
-    let patient = Caller::new(&cluster.leader(), Kind::Plain, TIMEOUT).await;
+    // Its commands share the lane of the copies, and stay in it until those are refused.
+    let patient = Caller::new(&cluster.leader(), Kind::Plain, 17 * SECOND / 2).await;
     let client = client(&cluster).await;
     for kind in [Kind::Key, Kind::KeyTriedOnce, Kind::Session, Kind::Pack] {
         let caller = Caller::new(&client, kind, USUAL).await;
@@ -328,9 +358,8 @@ async fn a_command_whose_reply_is_lost_and_whose_copies_are_refused_has_an_unkno
 async fn commands_in_the_line_of_a_leader_that_is_lost_go_to_the_next_or_fail_for_certain() {
     for crashes in [false, true] {
         let cluster = Narrow::start().await;
-        let [patient, ..] = cluster.callers(Kind::Plain, TIMEOUT).await;
         let [on_leader, ..] = cluster.callers(Kind::Plain, 12 * SECOND).await;
-        let _backlog = patient.offer(5 * CAPACITY, 2, HEAVY).await;
+        let _backlog = on_leader.offer(5 * CAPACITY, 2, HEAVY).await;
         let waiting = on_leader.burst(10, LIGHT);
         sleep(SECOND / 10).await;
 

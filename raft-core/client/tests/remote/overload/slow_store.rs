@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use raft_core::ReadLevel;
 use raft_core::testing::{Cluster, LogKind, TypedCluster};
 use tokio::time::Instant;
 
@@ -33,6 +34,22 @@ async fn a_new_leader_knows_how_slow_the_store_is_and_refuses_the_excess_of_its_
     let [acknowledged, overloaded, ..] = tally.counts();
     assert!(acknowledged > 0 && overloaded >= 300, "{:?}", tally.counts());
     tally.assert_true(&cluster, next).await;
+}
+
+#[tokio::test]
+async fn a_read_does_not_wait_for_the_backlog_of_a_patient_writer() {
+    let cost = Cost { sleeps: Duration::from_millis(50), bytes: 0 };
+    let cluster = Cluster::of(1).log(LogKind::Memory).start_typed::<Numbers>().await;
+    let node = cluster.node(cluster.leader().await);
+    let patient = Caller::new(&node, Kind::Plain, TIMEOUT).await;
+    Tally::of(patient.burst(10, cost)).await;
+
+    // This is work for half a minute.
+    let calls = patient.burst(600, cost);
+    let answered = || calls.iter().filter(|call| call.is_finished()).count();
+    cluster.wait("the first answers", || answered() >= 10).await;
+    node.wait_for_read(ReadLevel::Linearizable, TIMEOUT).await.unwrap();
+    assert!(answered() < 300, "{}", answered());
 }
 
 /// Prints acknowledged against offered writes, for `docs/embedding/performance.md`.
