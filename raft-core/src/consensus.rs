@@ -8,6 +8,7 @@
 //! - `propose.rs`: proposals on the leader, and their outcome if it loses leadership.
 //!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has limits,
 //!   `pace.rs` the estimate for them, and `rounds.rs` lets concurrent proposals leave together.
+//!   `outbox.rs` bounds the replies that remote callers have not read.
 //! - `log.rs`: the log, on top of `raft_core_base::log::LogStore`. It also persists votes and the
 //!   committed pointer.
 //! - `replication.rs`: messages between the engines of the members.
@@ -44,6 +45,7 @@ pub(crate) mod log_clock;
 mod log_filter;
 mod log_time;
 mod membership;
+pub(crate) mod outbox;
 pub(crate) mod outcome;
 pub(crate) mod pace;
 pub(crate) mod propose;

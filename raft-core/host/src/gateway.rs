@@ -18,6 +18,7 @@ mod queries;
 mod quotas;
 pub(crate) mod state;
 mod traffic;
+mod unread;
 mod watcher;
 
 use std::sync::Arc;

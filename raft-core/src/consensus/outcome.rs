@@ -16,7 +16,7 @@ pub(crate) enum ProposalOutcome {
     Refused(SessionRejection),
     /// The key was already used, for this or another request, and had this reply.
     Compared(ComparedRequest, Bytes),
-    /// The same request was applied under the key at this position, and its reply is gone.
+    /// The command, or the same request under its key, was applied there, and its reply is gone.
     ReplyNotKept(Position),
 }
 

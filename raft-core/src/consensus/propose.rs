@@ -1,5 +1,7 @@
 //! Proposes commands on this node as leader, and returns their results.
 
+use std::sync::Arc;
+
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::raft::ClientWriteResult;
 use raft_core_wire::applied::Applied;
@@ -13,11 +15,12 @@ use tokio::sync::oneshot::error::TryRecvError;
 
 use crate::consensus::Engine;
 use crate::consensus::in_flight::{Applying, Permit};
+use crate::consensus::outbox::Outbox;
 use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
 use crate::consensus::pace::Pace;
 use crate::consensus::queued::Queued;
 use crate::consensus::refusal::NotLeading;
-use crate::consensus::responder::Timed;
+use crate::consensus::responder::{Admit, Timed};
 use crate::consensus::rounds::Rounds;
 use crate::consensus::types::{CommittedLeader, LogId, Proposal, TypeConfig, position};
 
@@ -50,10 +53,22 @@ impl Engine {
         term: Option<u64>,
         permit: Permit,
     ) -> Result<Submitted, NotLeading> {
+        self.submit_for(None, command, term, permit).await
+    }
+
+    /// The same for any caller. The reply to a remote one needs room in its `outbox`.
+    pub(crate) async fn submit_for(
+        &self,
+        outbox: Option<Arc<Outbox>>,
+        command: &proto::Command,
+        term: Option<u64>,
+        permit: Permit,
+    ) -> Result<Submitted, NotLeading> {
         // A long batch must leave turns to other tasks.
         tokio::task::consume_budget().await;
 
-        let (responder, reply) = Timed::new(&self.observer.metrics, permit);
+        let (mut responder, reply) = Timed::new(&self.observer.metrics, permit);
+        responder.outbox = outbox.map(|outbox| (outbox, admit as Admit<_>));
         let proposal = Proposal::new(command);
         let bytes = proposal.0.len();
         if !self.queue.push(Queued { proposal, term, responder }, bytes) {
@@ -190,6 +205,12 @@ impl Applying for Engine {
         let logged = self.log.store().state().last.map_or(0, |last| last.index);
         let applied = self.progress.applied.borrow().map_or(0, |last| last.index);
         logged.saturating_sub(applied) as usize
+    }
+}
+
+fn admit(outbox: &Outbox, result: &mut ClientWriteResult<TypeConfig>) {
+    if let Ok(applied) = result {
+        applied.data = outbox.admit(position(applied.log_id), std::mem::take(&mut applied.data));
     }
 }
 

@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::consensus::in_flight::Permit;
+use crate::consensus::outbox::Outbox;
 use crate::consensus::rounds::UnderWay;
 use crate::telemetry::metrics::Metrics;
 
@@ -23,14 +24,19 @@ pub(crate) struct Timed<T> {
     permit: Permit,
     /// Present for the last command of a round.
     pub(super) round: Option<UnderWay>,
+    /// Present for a remote caller.
+    pub(super) outbox: Option<(Arc<Outbox>, Admit<T>)>,
 }
+
+/// Passes a result through an outbox. openraft demands a responder for results of any type.
+pub(super) type Admit<T> = fn(&Outbox, &mut T);
 
 impl<T> Timed<T> {
     /// Creates a responder for a command that is submitted now, and the receiver of its reply.
     pub(crate) fn new(metrics: &Arc<Metrics>, permit: Permit) -> (Timed<T>, oneshot::Receiver<T>) {
         let (reply, waiting) = oneshot::channel();
         let (given, metrics) = (Instant::now(), Arc::clone(metrics));
-        (Timed { reply, given, metrics, permit, round: None }, waiting)
+        (Timed { reply, given, metrics, permit, round: None, outbox: None }, waiting)
     }
 }
 
@@ -39,8 +45,11 @@ impl<C: RaftTypeConfig, T: OptionalSend + 'static> Responder<C, T> for Timed<T> 
         self.metrics.commit.time(self.given.elapsed());
     }
 
-    fn on_complete(self, result: T) {
-        let Timed { reply, permit, .. } = self;
+    fn on_complete(self, mut result: T) {
+        let Timed { reply, permit, outbox, .. } = self;
+        if let Some((outbox, admit)) = outbox {
+            admit(&outbox, &mut result);
+        }
         // The caller may propose its next command at once.
         permit.answered();
         // The caller may have stopped waiting.

@@ -85,7 +85,7 @@ impl Forward {
         let mut outcomes = vec![None; commands.len()];
         if self.proposer.leads() && in_time(deadline).is_ok() {
             let own = own_deadline(Instant::now(), deadline);
-            let offer = |command| Offer { command, term: None, deadline: own };
+            let offer = |command| Offer { command, term: None, deadline: own, outbox: None };
             let offers = commands.iter().cloned().map(offer).collect();
             let submitted = self.proposer.submit_all(offers).await;
             for (mut pending, outcome) in submitted.into_iter().zip(&mut outcomes) {

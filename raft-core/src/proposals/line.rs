@@ -8,6 +8,7 @@
 //! line.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use raft_core_wire::error::ProposeError;
 use telegraph_proto::raft::Command;
@@ -15,6 +16,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::consensus::in_flight::{Applying, Permit};
+use crate::consensus::outbox::Outbox;
 use crate::consensus::propose::{ProposalResult, Submitted};
 use crate::consensus::refusal::NotLeading;
 
@@ -29,6 +31,8 @@ pub(crate) struct Offer {
     pub(crate) term: Option<u64>,
     /// Time by which the leader should have the outcome.
     pub(crate) deadline: Instant,
+    /// Where the reply waits for a remote caller.
+    pub(crate) outbox: Option<Arc<Outbox>>,
 }
 
 /// A command that was offered to the leader.

@@ -23,6 +23,7 @@ use crate::consensus::Engine;
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::sessions::fill::RESERVED_SESSIONS;
 use crate::consensus::in_flight::{InFlight, Permit};
+use crate::consensus::outbox::Outboxes;
 use crate::consensus::pace::Load;
 use crate::consensus::propose::ProposalResult;
 use crate::consensus::refusal::NotLeading;
@@ -61,6 +62,7 @@ pub(crate) struct Proposer {
     engine: Engine,
     registry: Arc<MemberRegistry>,
     pub(crate) in_flight: Arc<InFlight>,
+    pub(crate) outboxes: Outboxes,
     /// The way into the line. Each waiter holds a permit, which bounds it.
     line: mpsc::UnboundedSender<Waiter>,
     entry_bytes: usize,
@@ -103,6 +105,7 @@ impl Proposer {
             limits_gate: LimitsGate::default(),
             awaited_versions: Mutex::default(),
             in_flight: InFlight::new(Load { commands, bytes }, usual),
+            outboxes: Outboxes::new(),
             line,
             entry_bytes: config.max_entry_bytes,
             max_nesting: options.max_nesting,
@@ -227,7 +230,7 @@ impl Proposer {
             return pending;
         }
 
-        let Offer { command, term, .. } = offer;
+        let Offer { command, term, outbox, .. } = offer;
         let serving_since_unix_ms = self.engine.serving_since(time_unix_ms);
         let command = Command { time_unix_ms, decodable, serving_since_unix_ms, ..command };
         let submitted = match command.session.as_ref().and_then(|session| session.key_limits) {
@@ -235,7 +238,7 @@ impl Proposer {
                 let gate = &self.limits_gate;
                 Box::pin(gate.submit(&self.engine, (&command, limits), term, permit)).await
             }
-            None => self.engine.submit(&command, term, permit).await,
+            None => self.engine.submit_for(outbox, &command, term, permit).await,
         };
         match submitted {
             Ok(submitted) => Pending::Submitted(submitted),
@@ -278,7 +281,8 @@ impl Proposer {
         patience: Patience,
     ) -> ProposalResult {
         let now = Instant::now();
-        let offer = Offer { command, term, deadline: own_deadline(now, patience.deadline) };
+        let deadline = own_deadline(now, patience.deadline);
+        let offer = Offer { command, term, deadline, outbox: None };
         let mut pending = self.submit(offer, self.engine.stamp().await, None).await;
 
         let mut until = patience.after(now);

@@ -8,8 +8,9 @@ use futures_util::future::OptionFuture;
 use futures_util::stream::{self, Stream, StreamExt as _};
 use prost::Message as _;
 use raft_core_wire::error::ProposeError;
+use raft_core_wire::limits::REPLY_BYTES;
 use raft_core_wire::member::NodeId;
-use raft_core_wire::rpc::propose_stream::{MESSAGE_BYTES, MESSAGE_COMMANDS, WINDOW};
+use raft_core_wire::rpc::propose_stream::{MESSAGE_COMMANDS, WINDOW};
 use raft_core_wire::rpc::reply::write_reply;
 use raft_core_wire::stop_reason::StopReason;
 use telegraph_proto::raft::{
@@ -18,6 +19,7 @@ use telegraph_proto::raft::{
 use tokio::time::{Instant, sleep_until};
 use tonic::{Status, Streaming};
 
+use crate::consensus::outbox::Outbox;
 use crate::consensus::propose::ProposalResult;
 use crate::consensus::refusal::NotLeading;
 use crate::error::CallerRejected;
@@ -25,10 +27,15 @@ use crate::proposals::line::{Offer, Pending};
 use crate::proposals::proposer::{Proposer, late};
 use crate::server::{DEADLINE_MAX, ProposeReplies, Service, first_message, requested_timeout};
 use crate::telemetry::metrics::Rpc;
+use crate::transport::channels::MESSAGE_MAX_BYTES;
 use crate::transport::socket::Remote;
 
 /// Maximum number of commands in a message; a message with more is invalid.
 const MESSAGE_COMMANDS_MAX: usize = 4096;
+
+/// Size from which a message takes no further reply, in bytes. The largest reply and the framing of
+/// all still fit after it.
+const FULL_BYTES: usize = (MESSAGE_MAX_BYTES - REPLY_BYTES) / 2;
 
 /// Interval at which commands behind an unanswered one are checked. Normally commands are applied,
 /// and answered, in their order. Without a quorum, one may wait while later ones are refused.
@@ -41,6 +48,7 @@ const SIGN_INTERVAL: Duration = Duration::from_millis(500);
 /// Member's side of a proposal stream.
 struct ProposalStream<R> {
     proposer: Arc<Proposer>,
+    outbox: Arc<Outbox>,
     requests: R,
     /// Whether the caller has sent its last message.
     has_ended: bool,
@@ -82,6 +90,7 @@ impl Service {
         let requests = requests.map(move |request| service.admit_commands(at, request?));
         let proposals = ProposalStream {
             proposer: Arc::clone(&self.proposer),
+            outbox: self.proposer.outboxes.open(),
             requests,
             has_ended: false,
             pending: VecDeque::new(),
@@ -179,7 +188,8 @@ where
                 command.ok_or_else(|| Status::invalid_argument("a command is missing"))?;
             let deadline = now + requested_timeout(deadline_ms);
             callers.push((tag, deadline));
-            offers.push(Offer { command, term: None, deadline });
+            let outbox = Some(Arc::clone(&self.outbox));
+            offers.push(Offer { command, term: None, deadline, outbox });
         }
         if self.pending.is_empty() {
             self.next_sign = now + SIGN_INTERVAL;
@@ -235,7 +245,7 @@ impl Replies {
 
     /// Returns whether further replies belong into the next message.
     fn is_full(&self) -> bool {
-        self.replies.len() >= MESSAGE_COMMANDS || self.bytes >= MESSAGE_BYTES
+        self.replies.len() >= MESSAGE_COMMANDS || self.bytes >= FULL_BYTES
     }
 }
 

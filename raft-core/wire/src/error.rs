@@ -56,7 +56,7 @@ pub enum ProposeError {
     },
     /// The session has already processed the command but no longer has its reply. Either the client
     /// has moved on to later commands, or the reply was longer than 2,048 bytes and the leader does
-    /// not keep it for subscribers.
+    /// not keep it for subscribers, or cannot send it.
     #[error(
         "the command was already processed, but the session no longer stores its reply; read the \
          state to learn the result"
@@ -111,11 +111,13 @@ pub enum ProposeError {
         /// Position of the first command.
         position: Position,
     },
-    /// A [`KeyedRequest`](crate::request::KeyedRequest) was applied before. Its reply was longer
-    /// than 2,048 bytes, and the leader does not keep it for subscribers.
+    /// The command was applied, but its reply is not available. Either the leader could not send
+    /// it, because it has more than 9 MiB or too many large replies were unread. Or a
+    /// [`KeyedRequest`](crate::request::KeyedRequest) was applied before, with a reply of more than
+    /// 2,048 bytes that the leader does not keep for subscribers.
     #[error(
-        "the request was applied at {position}, but its reply is no longer kept; read the state to \
-         learn the result"
+        "the request was applied at {position}, but its reply was too large to keep or send; read \
+         the state to learn the result"
     )]
     ReplyNotKept {
         /// Position of the command.

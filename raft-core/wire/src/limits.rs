@@ -3,6 +3,10 @@
 /// Default maximum size of a command, in bytes: 1 MiB.
 pub const ENTRY_BYTES: usize = 1 << 20;
 
+/// Maximum size of a reply that the leader sends to another member or a remote client, in bytes:
+/// 9 MiB. The caller of a command with a larger one learns only that it was applied.
+pub const REPLY_BYTES: usize = 9 << 20;
+
 /// Width of a session's window, in sequence numbers from its oldest command in flight: 1,024.
 /// Clients hold further commands back, and members reject numbers beyond it. All members must agree
 /// on the value: it is part of the log's format.

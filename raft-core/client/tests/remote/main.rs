@@ -4,6 +4,7 @@
 
 mod calls;
 mod distance;
+mod large_replies;
 mod names;
 mod overload;
 mod packing;

@@ -99,6 +99,8 @@ impl<S: Service> Feed<S> {
         let stopping =
             || Kind::Unavailable.because("this node is stopping; resume at another node");
         let replica = &self.exchange.gateway.replica;
+        // The connection has taken the last event.
+        self.hold("")?;
         loop {
             let change = tokio::select! {
                 biased;
@@ -111,7 +113,8 @@ impl<S: Service> Feed<S> {
             self.exchange.check_token()?;
             if let Some(mut change) = change {
                 if self.backend.shows(&self.exchange.caller, &mut change) {
-                    return event::<S>(&change);
+                    let event = event::<S>(&change)?;
+                    return self.hold(&event).map(|()| event);
                 }
                 // A long run of hidden changes must not hold the thread.
                 consume_budget().await;
@@ -124,6 +127,11 @@ impl<S: Service> Feed<S> {
                 return Ok(format!("id: {}\n\n", self.subscription.position()));
             }
         }
+    }
+
+    /// Takes room for an event until it is read.
+    fn hold(&self, event: &str) -> Result<(), Problem> {
+        self.exchange.gateway.unread.hold(&self.exchange.progress().slot, event.len() as u64)
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Extension;
-use axum::body::Body;
+use axum::body::{Body, HttpBody as _};
 use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, HOST, ORIGIN};
 use axum::http::request::Parts;
@@ -86,7 +86,8 @@ pub(super) async fn guard(
     };
     let reader = EventReader::of(&head).filter(|_| access != Access::Probe);
     let mut passage = Passage { gateway, connection, exchange: None, slot: None, visit };
-    let mut response = passage.respond(access, head, body, next).await.into_response();
+    let response = passage.respond(access, head, body, next).await;
+    let mut response = response.and_then(|it| passage.find_room(access, it)).into_response();
     let mut problem = response.extensions_mut().remove::<Problem>();
     let mut is_feed = false;
     if let Some(progress) = passage.exchange.as_deref().map(Exchange::progress) {
@@ -163,6 +164,32 @@ impl Passage {
                 "the request has timed out, but may still take effect; check before repeating it",
             )),
         }
+    }
+
+    /// Takes room for a response until it is read. Without room, it says what has happened.
+    fn find_room(&mut self, access: Access, response: Response) -> Result<Response, Problem> {
+        if matches!(access, Access::Probe | Access::Metrics) {
+            return Ok(response);
+        }
+        let slot = self.slot();
+        let Err(full) = self.gateway.unread.hold(&slot, response.body().size_hint().lower()) else {
+            return Ok(response);
+        };
+
+        let position = self.exchange.as_ref().and_then(|exchange| exchange.progress().position);
+        Err(match (access, position) {
+            (Access::Scope("commands"), Some(position)) => Kind::ReplyForgotten
+                .because(
+                    "the command was applied, but too many large answers are waiting to be read; \
+                     query the state to learn the result",
+                )
+                .at(position),
+            // The application's handler may have changed something without a `Call`.
+            (Access::Application | Access::Public, _) if !self.visit.method.is_safe() => {
+                full.after_a_command()
+            }
+            _ => full,
+        })
     }
 
     fn admit(&mut self, access: Access, head: &Parts) -> Result<(), Problem> {

@@ -192,8 +192,8 @@ impl From<CommandError> for Problem {
                 Kind::UnreadableReply.because(&error).at(*position)
             }
             CommandError::Propose(ReplyForgotten) => Kind::ReplyForgotten.because(
-                "a command was applied under this key, but its reply was too long to keep; \
-                 query the state to learn the result",
+                "the command, or an earlier one under its key, was applied, but its reply was too \
+                 long to keep or send; query the state to learn the result",
             ),
             CommandError::Propose(ProposeError::ReplyNotKept { position }) => {
                 Problem::from(CommandError::Propose(ReplyForgotten)).at(*position)

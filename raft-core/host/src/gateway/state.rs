@@ -14,6 +14,7 @@ use raft_core_ops::http::listener::Slots;
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::quotas::{Pool, Quotas};
 use crate::gateway::traffic::Traffic;
+use crate::gateway::unread::{self, Unread};
 use crate::gateway::watcher::Watcher;
 use crate::settings::Settings;
 use crate::settings::switches::{ACCESS_LOG, MAX_WAITS};
@@ -49,6 +50,7 @@ pub(crate) struct Gateway {
     /// always one: the address that has the most gives way.
     pub(super) scrapes: Admission,
     pub(super) small_responses: Admission,
+    pub(super) unread: Unread,
     pub(super) quotas: Quotas,
     pub(super) watcher: Watcher,
     pub(super) traffic: Traffic,
@@ -97,6 +99,7 @@ impl Gateway {
             waits: slots(waits, EVICTABLE_AFTER),
             scrapes: slots(SCRAPES, Duration::ZERO),
             small_responses: slots(SMALL_RESPONSES, Duration::ZERO),
+            unread: Unread(slots(unread::PLACES, EVICTABLE_AFTER)),
             quotas: Quotas::new(flags),
             watcher: Watcher::new(replica.node.clone(), settings.request_timeout),
             traffic: Traffic::new(ACCESS_LOG.is_on(flags)),

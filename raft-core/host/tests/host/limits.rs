@@ -6,6 +6,7 @@ use std::net::TcpStream;
 use serde_json::json;
 use telegraph_test_support::until_some;
 
+use crate::program::LARGE_BYTES;
 use crate::support::{Feed, Node, Site, ok, refused, send};
 
 fn connect(site: &Site, request: &str) -> TcpStream {
@@ -44,6 +45,27 @@ async fn idle_connections_give_way_to_callers_and_end_no_feed() {
     node.client = site.client([127, 0, 1, 1]);
     assert_eq!(node.add("a").await, feed.next().await.1["position"]);
     node.until_metric("host_http_connections 5\n").await;
+}
+
+#[tokio::test]
+async fn large_answers_that_are_not_read_give_way_to_one_that_is() {
+    let site = Site::new("memory");
+    let node = site.dev("").await;
+    let mut unread = Vec::new();
+    for _ in 0..4 {
+        unread.push(node.get("/large").send().await.unwrap().error_for_status().unwrap());
+    }
+    node.add("small answers need no room").await;
+
+    let ask = async || node.get("/large").send().await.unwrap().error_for_status().ok();
+    let answer = until_some("room for another", ask).await;
+    assert_eq!(answer.bytes().await.unwrap().len(), LARGE_BYTES);
+
+    let mut closed = 0;
+    for answer in unread {
+        closed += usize::from(answer.bytes().await.is_err());
+    }
+    assert!(closed > 0);
 }
 
 #[tokio::test]

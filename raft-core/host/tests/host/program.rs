@@ -27,6 +27,9 @@ pub(crate) const NOTE_TIME: Duration = Duration::from_millis(100);
 /// Variable that names a note which `apply` then refuses.
 pub(crate) const REFUSES: &str = "REFUSES";
 
+/// Size of the answer of /large, of which one address may leave four unread.
+pub(crate) const LARGE_BYTES: usize = 32 << 20;
+
 static IS_SLOW: AtomicBool = AtomicBool::new(false);
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -198,7 +201,11 @@ where
             Router::new().route("/add", add(node)).route("/who", get(who)).route("/hang", hang())
         })
         .public_routes(move |_, flags| {
-            Router::new().route("/motto", get(flags.motto)).route("/wait", hang())
+            let large = get(async || vec![0_u8; LARGE_BYTES]);
+            Router::new()
+                .route("/motto", get(flags.motto))
+                .route("/wait", hang())
+                .route("/large", large)
         })
         .run_with(arguments.split_whitespace())
 }

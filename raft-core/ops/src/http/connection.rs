@@ -105,6 +105,8 @@ pub struct ActiveRequest {
     share: Option<OwnedSemaphorePermit>,
     /// Guards against eviction; `None` while we wait for the caller.
     processing: Mutex<Option<[Option<Busy>; 2]>>,
+    /// Slots that stand for the bytes of its response.
+    unread: Mutex<Vec<Slot>>,
 }
 
 impl ActiveRequest {
@@ -121,7 +123,13 @@ impl ActiveRequest {
     }
 
     fn new(connection: &Arc<Connection>, slot: Option<Slot>) -> Self {
-        Self { connection: Arc::clone(connection), slot, share: None, processing: Mutex::default() }
+        Self {
+            connection: Arc::clone(connection),
+            slot,
+            share: None,
+            processing: Mutex::default(),
+            unread: Mutex::default(),
+        }
     }
 
     /// Holds a place in the caller's own share for as long as the slot.
@@ -129,6 +137,18 @@ impl ActiveRequest {
     pub fn with_share(mut self, share: Option<OwnedSemaphorePermit>) -> Self {
         self.share = share;
         self
+    }
+
+    /// Takes so many slots for the bytes of the response, instead of the earlier ones. They can be
+    /// evicted only while the caller does not read. If there are too few, it holds none.
+    pub fn hold_unread(&self, all: &Admission, slots: usize) -> Result<(), Full> {
+        let Connection { from, slot, .. } = &*self.connection;
+        let take = |_| all.admit_with(from.ip(), slot.displaced().clone());
+
+        let mut unread = self.unread();
+        unread.clear();
+        *unread = (0..slots).map(take).collect::<Result<_, _>>()?;
+        Ok(())
     }
 
     /// Marks the request as being processed.
@@ -153,7 +173,13 @@ impl ActiveRequest {
 
     /// Records that a chunk of the response waits to be sent, until the guard is dropped.
     pub fn track_chunk(&self) -> UnsentChunk {
+        // The connection asks for a chunk when the caller has read earlier ones.
+        self.unread().iter().for_each(Slot::moved);
         self.connection.track_chunk()
+    }
+
+    fn unread(&self) -> MutexGuard<'_, Vec<Slot>> {
+        self.unread.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -207,6 +233,22 @@ mod tests {
         };
         tokio::join!(use_it, connection.wait_until_idle(TIMEOUT));
         assert_eq!(started.elapsed(), TIMEOUT * 5);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_large_answer_gives_way_to_another_only_once_its_caller_stops_reading() {
+        let all = Admission::with_min_idle(Limits::of(1), TIMEOUT);
+        let first = ActiveRequest::unlimited(&connection());
+        let second = ActiveRequest::unlimited(&connection());
+        first.hold_unread(&all, 1).unwrap();
+
+        sleep(TIMEOUT * 2).await;
+        drop(first.track_chunk());
+        assert_eq!(second.hold_unread(&all, 1), Err(Full));
+
+        sleep(TIMEOUT * 2).await;
+        assert_eq!(second.hold_unread(&all, 1), Ok(()));
+        assert!(first.connection.slot.displaced().is_cancelled());
     }
 
     #[tokio::test(start_paused = true)]

@@ -68,6 +68,7 @@ impl<O: Serialize + Send + Sync + 'static, R: Send + 'static> Packer<O, R> {
     /// `reply_bytes` is the size of the largest encoded reply. A pack takes only as many operations
     /// as a session can keep replies for, in 2 KiB. If they are larger and the pack had to be sent
     /// again, it is still applied once, but may fail with [`ProposeError::ReplyForgotten`].
+    /// If they exceed 9 MiB, all of its operations may fail with [`ProposeError::ReplyNotKept`].
     pub fn new<F>(
         reply_bytes: usize,
         timeout: Duration,
