@@ -33,6 +33,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crossterm::event::{self, Event};
+use raft_core_base::disk::threads;
 use ratatui::DefaultTerminal;
 pub use telegraph_interface::CommandError;
 use telegraph_interface::output;
@@ -230,7 +231,8 @@ async fn rounds(
 
 fn read_input() -> mpsc::Receiver<Event> {
     let (sender, events) = mpsc::channel(KEYS);
-    std::thread::spawn(move || {
+    // Without the thread, the events end as they do when the terminal is gone.
+    let _ = threads::spawn("input", move || {
         let pass_on = || event::read().is_ok_and(|it| sender.blocking_send(it).is_ok());
         while !sender.is_closed()
             && event::poll(INPUT_TIMEOUT).is_ok_and(|is_ready| !is_ready || pass_on())

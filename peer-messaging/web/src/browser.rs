@@ -4,6 +4,7 @@ use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
+use raft_core_net::threads;
 use tempfile::NamedTempFile;
 
 /// Opens a link with `$BROWSER` or the system's choice. Other users can read the arguments of a
@@ -26,6 +27,6 @@ pub fn open(link: &str) -> io::Result<NamedTempFile> {
     };
     let mut child =
         start(&std::env::var("BROWSER").unwrap_or_default()).or_else(|_| start(usual))?;
-    std::thread::spawn(move || child.wait());
+    threads::spawn("browser", move || child.wait())?;
     Ok(file)
 }

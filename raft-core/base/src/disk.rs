@@ -41,7 +41,8 @@ pub mod sim;
 mod stream;
 mod system;
 pub mod text;
-mod traits;
+#[doc(hidden)]
+pub mod threads;
 mod whole;
 
 pub use file_lock::FileLock;

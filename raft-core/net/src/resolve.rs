@@ -8,11 +8,12 @@
 mod tests;
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use std::{io, thread};
 
+use raft_core_base::disk::threads;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -132,7 +133,7 @@ impl Resolver {
             false
         });
         let (lookup, host, shared) = (Arc::clone(&self.lookup), host.to_owned(), name.clone());
-        let spawned = thread::Builder::new().name("name-lookup".to_owned()).spawn(move || {
+        let spawned = threads::spawn("name-lookup", move || {
             let found = lookup(&host);
             shared.send_modify(|name| name.end(&host, found));
         });

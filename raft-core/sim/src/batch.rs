@@ -236,18 +236,24 @@ fn on_all_processors<T: Send>(
     let (next, work) = (AtomicU64::new(0), &work);
     let (results, finished) = mpsc::channel();
     thread::scope(|scope| {
+        let mut workers = Vec::new();
         for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
             let (results, next) = (results.clone(), &next);
-            scope.spawn(move || {
+            workers.push(scope.spawn(move || {
                 let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
                 for number in numbers.take_while(|number| *number < count) {
                     if results.send(work(number)).is_err() {
                         return;
                     }
                 }
-            });
+            }));
         }
         drop(results);
-        finished.into_iter().try_for_each(&mut done)
+        let outcome = finished.into_iter().try_for_each(&mut done);
+        // The scope would detach them, and glibc can crash at a thread that is just ending.
+        for worker in workers {
+            worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        }
+        outcome
     })
 }

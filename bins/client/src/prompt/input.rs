@@ -7,6 +7,7 @@ use std::io::{self, BufRead, BufReader, ErrorKind, IsTerminal, Read};
 use std::time::Duration;
 
 use peer_messaging::MAX_TEXT_BYTES;
+use raft_core_base::disk::threads;
 use telegraph_interface::text::language::t;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::mpsc::{self, Receiver, Sender};
@@ -30,7 +31,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 pub(super) fn spawn_reader(screen: Screen) -> Receiver<String> {
     let capacity = if screen.is_raw() { TERMINAL_QUEUE } else { PIPE_QUEUE };
     let (sender, receiver) = mpsc::channel(capacity);
-    std::thread::spawn(move || {
+    let started = threads::spawn("input", move || {
         let input = BufReader::new(Retrying(io::stdin()));
         let ended = if screen.is_raw() {
             read_keys(input, screen, &sender)
@@ -43,6 +44,9 @@ pub(super) fn spawn_reader(screen: Screen) -> Receiver<String> {
             screen.remark(&t!("input-failed", error));
         }
     });
+    if let Err(error) = started {
+        screen.remark(&t!("input-failed", error));
+    }
     receiver
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use clap::Args;
 use raft_core::error::StopReason;
+use raft_core_base::disk::threads;
 use raft_core_ops::cli::signals::Signals;
 use telegraph_service::operator::events::watch_events;
 use telegraph_service::telemetry::Exporter;
@@ -42,7 +43,7 @@ pub(crate) struct ServeArgs {
 /// Ends the process after [`EXIT_TIMEOUT`], so that its supervisor starts it again. What has failed
 /// may never close: sled 0.34.7 can hang after an I/O error, and any thread on a dead disk.
 fn exit_eventually() {
-    let watchdog = std::thread::Builder::new().spawn(|| {
+    let watchdog = threads::spawn("watchdog", || {
         std::thread::sleep(EXIT_TIMEOUT);
         tracing::error!(
             "shutdown after a failure timed out; exiting without closing files. Correct the \

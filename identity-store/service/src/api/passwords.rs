@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use raft_core_base::disk::threads;
 use raft_core_net::Caller;
 use telegraph_proto::rest::Secret;
 use tokio::sync::oneshot;
@@ -158,7 +159,7 @@ impl PasswordHasher {
         let permit = self.queue.acquire(caller).await?;
         let (sender, done) = oneshot::channel();
         // A thread of its own, because a thread of a pool could not get its priority back.
-        let hashing = std::thread::Builder::new().name("bcrypt".into()).spawn(move || {
+        let hashing = threads::spawn("bcrypt", move || {
             // Held by the thread, not by the request: a client that hangs up does not free a core.
             let _permit = permit;
             system::lower_thread_priority();

@@ -193,7 +193,7 @@ fn apply_all(
     let (sender, batches) = mpsc::sync_channel(AHEAD);
     thread::scope(|scope| {
         // Signing takes as long as applying, so both run in parallel.
-        scope.spawn(move || {
+        let signing = scope.spawn(move || {
             for first in (0..people).step_by(BATCH as usize) {
                 let mut batch =
                     entries(first + 1, (first..people.min(first + BATCH)).map(&command));
@@ -203,11 +203,13 @@ fn apply_all(
                 }
             }
         });
-        for batch in batches {
-            // Without records, the engine considers the state machine empty.
-            store.apply(&batch, &|_| Vec::new())?;
-        }
-        Ok(())
+        // Without records, the engine considers the state machine empty.
+        let applied = batches
+            .into_iter()
+            .try_for_each(|batch| store.apply(&batch, &|_| Vec::new()).map(drop));
+        // The scope would detach it, and glibc can crash at a thread that is just ending.
+        signing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        Ok(applied?)
     })
 }
 

@@ -10,9 +10,9 @@ use std::fmt;
 use std::io::{self, ErrorKind, Read};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
+use raft_core_base::disk::threads::{self, Thread};
 use raft_core_base::disk::{Disk, DiskFile, read_full, remove_unsynced};
 use sha2::{Digest, Sha256};
 use telegraph_proto::peer::FileOffer;
@@ -59,7 +59,7 @@ pub(crate) struct BlobWriter {
     /// Number of chunks that are known to be on disk.
     synced: u64,
     /// Sync that runs beside the next writes. It returns the number of chunks that it covers.
-    syncing: Option<JoinHandle<io::Result<u64>>>,
+    syncing: Option<Thread<io::Result<u64>>>,
 }
 
 /// Copy of a file in the store that belongs to no message yet. Unless it is sent, it is deleted
@@ -307,7 +307,7 @@ impl BlobWriter {
         let sync = move || {
             file.sync_data().map(|()| chunks).inspect_err(|_| _ = file.cut(synced * SEALED_BYTES))
         };
-        self.syncing = Some(thread::Builder::new().name("file-sync".into()).spawn(sync)?);
+        self.syncing = Some(threads::spawn("file-sync", sync)?);
         Ok(())
     }
 

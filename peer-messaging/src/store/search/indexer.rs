@@ -5,7 +5,8 @@
 //! itself.
 
 use std::sync::Arc;
-use std::thread::{Builder, JoinHandle};
+
+use raft_core_base::disk::threads::{self, Thread};
 
 use crate::store::engine::memtable::Memtable;
 use crate::store::engine::{Commit, Slot, with_engine};
@@ -15,7 +16,7 @@ use crate::store::rows::view::View;
 
 /// Thread that is at work, if any. It returns the revision that it has seen, and its changes.
 #[derive(Default)]
-pub(crate) struct Indexer(Option<JoinHandle<Result<(u64, Memtable), StoreError>>>);
+pub(crate) struct Indexer(Option<Thread<Result<(u64, Memtable), StoreError>>>);
 
 impl Indexer {
     /// Starts the thread or commits its work, if either is due. The writer calls it after a commit.
@@ -32,8 +33,8 @@ impl Indexer {
                     })
                 })
             };
-            self.0 = Builder::new().name("message-index".into()).spawn(prepare).ok();
-        } else if behind > 1 || self.0.as_ref().is_some_and(JoinHandle::is_finished) {
+            self.0 = threads::spawn("message-index", prepare).ok();
+        } else if behind > 1 || self.0.as_ref().is_some_and(Thread::is_finished) {
             self.finish(slot, sealer)?;
             while tails_to_index(slot, sealer)? > 1 {
                 self.finish(slot, sealer)?;

@@ -3,9 +3,10 @@
 //! Requests read the state, which may wait for the disk, and strangers decide how many there are.
 //! On shared threads, heartbeats between nodes would queue behind them until a leader is deposed.
 
+use std::io;
 use std::sync::mpsc;
-use std::{io, thread};
 
+use raft_core_base::disk::threads;
 use tokio::runtime::{Builder, Handle, Runtime};
 
 /// Runtime with a thread for each core. Dropping it ends its tasks, without waiting for them.
@@ -41,7 +42,7 @@ impl Drop for ClientThreads {
         // An ordinary drop blocks, and panics in an async task, so another thread does it. That
         // joins the threads. glibc can crash when it detaches one that is just ending.
         let (hand_over, handed) = mpsc::channel();
-        let _ = thread::Builder::new().spawn(move || drop(handed.recv()));
+        let _ = threads::spawn("clients-end", move || drop(handed.recv()));
         if let Err(unsent) = hand_over.send(runtime) {
             unsent.0.shutdown_background();
         }

@@ -9,10 +9,10 @@ mod tests;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::JoinHandle;
 use std::time::Duration;
-use std::{fmt, io};
+use std::{fmt, io, thread};
 
+use raft_core_base::disk::threads::{self, Thread};
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{Instrument as _, Span};
 
@@ -65,7 +65,7 @@ struct Shared {
 
 /// Runs the jobs.
 enum Worker {
-    Thread(JoinHandle<()>),
+    Thread(Thread<()>),
     /// On the thread of a simulated cluster.
     Task(tokio::task::JoinHandle<()>),
 }
@@ -105,8 +105,9 @@ impl Machine {
             Worker::Task(tokio::spawn(work.instrument(node)))
         } else {
             let work = move || while goes_on(waiting.blocking_recv()) {};
-            let thread = std::thread::Builder::new().name("raft-machine".into());
-            Worker::Thread(thread.spawn(move || node.in_scope(work))?)
+            let builder =
+                thread::Builder::new().name("raft-machine".into()).stack_size(STACK_BYTES);
+            Worker::Thread(threads::spawn_with(builder, move || node.in_scope(work))?)
         };
         let (jobs, worker) = (Mutex::new(Some(jobs)), Mutex::new(Some(worker)));
         let shared =

@@ -6,8 +6,8 @@
 use std::io::{self, BufReader, Read};
 use std::sync::mpsc::{self, TryRecvError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread;
 
+use raft_core_base::disk::threads;
 use telegraph_proto::raft::SnapshotMeta;
 use tokio::sync::{Semaphore, oneshot};
 
@@ -73,7 +73,7 @@ impl Preload {
                 // The only thread cannot wait for the file.
                 return claimed.await.ok()?.send(work()).ok();
             }
-            let loading = thread::Builder::new().name("raft-load".into()).spawn(move || {
+            let loading = threads::spawn("raft-load", move || {
                 let loaded = node.in_scope(work);
                 claimed.blocking_recv().ok()?.send(loaded).ok()
             });

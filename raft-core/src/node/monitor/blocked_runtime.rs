@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use raft_core_base::disk::threads;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
@@ -62,7 +63,7 @@ pub(super) async fn report(election_timeout: Duration, errors: TaskErrors) {
 fn count_ticks(tick: Duration) -> io::Result<Arc<AtomicU32>> {
     let ticks = Arc::new(AtomicU32::new(0));
     let counter = Arc::downgrade(&ticks);
-    thread::Builder::new().name("raft-watch".into()).spawn(move || {
+    threads::spawn("raft-watch", move || {
         loop {
             thread::sleep(tick);
             let Some(ticks) = counter.upgrade() else { return };

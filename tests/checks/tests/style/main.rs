@@ -17,6 +17,7 @@ mod rooms;
 mod size;
 mod skips;
 mod source;
+mod threads;
 mod words;
 
 use std::path::{Path, PathBuf};
@@ -65,6 +66,11 @@ fn files_and_components_of_a_crate_do_not_import_each_other_in_cycles() {
 fn no_test_passes_by_skipping() {
     let gate = std::fs::read_to_string(root().join(".ci/run")).unwrap();
     none(rust_sources().iter().flat_map(|source| skips::check(source, &gate)).collect());
+}
+
+#[test]
+fn no_thread_is_detached_while_it_may_be_ending() {
+    none(rust_sources().iter().flat_map(threads::check).collect());
 }
 
 #[test]

@@ -3,6 +3,8 @@
 use std::io::{self, Write};
 use std::thread;
 
+use raft_core_base::disk::threads;
+
 use crate::testing::suite::batch::Batch;
 use crate::testing::suite::bench::{Bench, Full, same, same_images, write};
 
@@ -34,10 +36,11 @@ pub(super) fn of_one_moment(bench: &mut Bench<'_>) -> Result<(), String> {
             let mut waiting = Some(image);
             if meanwhile {
                 let image = waiting.take().ok_or("no image")?;
-                writer = Some(thread::spawn(move || {
+                let writing = threads::spawn("image", move || {
                     let mut bytes = Slow(Vec::new());
                     image(&mut bytes).map(|()| bytes.0).map_err(|error| error.to_string())
-                }));
+                });
+                writer = Some(writing.map_err(|error| error.to_string())?);
             }
             for batch in &all[cut..] {
                 subject.apply(batch)?;
