@@ -16,13 +16,14 @@ pub use crate::typed::session::TypedSession;
 pub use crate::typed::subscription::{TypedAppliedCommand, TypedSubscription};
 pub use crate::types::applied_command::AppliedCommand;
 
-/// What `raft-core-redb` shares with the state in memory. It is no part of the stable API.
+/// What the stores on redb and SQLite need of the engine. It is no part of the stable API.
 #[doc(hidden)]
 pub mod support {
-    pub use crate::consensus::apply::recovery::applied_in;
+    pub use crate::consensus::apply::recovery::{applied_in, version_in};
     pub use crate::node::program::checksum as program_checksum;
     pub use crate::runtime::applying::outside_apply;
     pub use crate::typed::protocol::types_of;
     pub use crate::typed::queries::answer_with;
+    pub use crate::types::obstacle::{MIGRATION_TASK, Obstacle};
     pub use crate::types::typed_support::{ConcurrentQueries, TypedSupport};
 }

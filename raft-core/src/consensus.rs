@@ -13,6 +13,7 @@
 //!   committed pointer.
 //! - `replication.rs`: messages between the engines of the members.
 //! - `apply.rs`: committed entries, sessions and snapshots on their way into the state machine.
+//! - `replay.rs`, `rehearsal.rs`: what a new build must pass before consensus begins.
 //! - `snapshot.rs`: when snapshots are written, received, and replace log entries. Their files and
 //!   chunks are in the crate's `storage/snapshot/`.
 //! - `membership.rs`: membership changes; `transfer.rs`: leadership transfer; `timer.rs`:
@@ -51,6 +52,7 @@ pub(crate) mod pace;
 pub(crate) mod propose;
 mod queued;
 pub(crate) mod refusal;
+pub(crate) mod rehearsal;
 mod replay;
 mod replication;
 mod responder;
@@ -98,6 +100,7 @@ use crate::consensus::log_clock::{LogClock, StampSignals};
 use crate::consensus::log_filter::LogScope;
 use crate::consensus::membership::change::ChangeLock;
 use crate::consensus::refusal::NotLeading;
+use crate::consensus::rehearsal::Rehearsal;
 use crate::consensus::replay::Replay;
 use crate::consensus::replication::append_in::InboundCalls;
 use crate::consensus::replication::clocks::MemberClocks;
@@ -137,6 +140,8 @@ pub(crate) struct EngineParts {
     pub(crate) replies: Option<ReplyStoreParts>,
     /// Changes of replies that a replay may make.
     pub(crate) accepted: AcceptedChanges,
+    /// What the start does about pending migrations.
+    pub(crate) rehearsal: Rehearsal,
     /// Files of the data directory.
     pub(crate) files: DataFiles,
     /// Identifies this executable and its state machine.
@@ -250,6 +255,7 @@ impl Engine {
         let images = Arc::new(applier.snapshot_builder());
 
         replay.run(&mut applier, &log, applied, &parts.observer.fatal_error).await?;
+        parts.rehearsal.run(&parts.machine).await?;
         progress.history.end_replay();
         let found = applied.unwrap_or_default().index;
         let inherited = blocking(move || inherited::update(&parts.files, parts.build, found));

@@ -111,6 +111,10 @@ pub enum StartError {
     /// unchanged, or rebuilds a store of the application's own.
     #[error("cannot start this build: {0}")]
     ChangedReply(#[from] ChangedReply),
+    /// A new migration of this build fails on the stored data, or the data has had other migrations
+    /// than this build has. The previous build finds the state unchanged.
+    #[error("cannot start this build: {0}")]
+    Migration(String),
     /// The state machine holds data that the data directory cannot rebuild. It is unchanged.
     #[error("the state machine's store was left as it is, because {0}")]
     ForeignStore(&'static str),

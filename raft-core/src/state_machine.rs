@@ -12,6 +12,9 @@ use raft_core_wire::position::Position;
 use raft_core_wire::schema::{QueryTypes, SchemaChange, Subject, Types};
 
 use crate::runtime::applying::{ApplyPanic, applying_one};
+use crate::runtime::task_errors::TaskErrors;
+use crate::types::obstacle::Obstacle;
+pub use crate::types::store_disk::StoreDisk;
 use crate::types::timers::WakeUp;
 pub use crate::types::typed_support::FreesSpace;
 use crate::types::typed_support::TypedSupport;
@@ -184,6 +187,23 @@ pub trait OnDiskStateMachine: Send + 'static {
     /// [`StateMachine::frees_space`](crate::StateMachine::frees_space) does. Called once, before
     /// the start. By default, a low disk refuses all commands.
     fn frees_space(&self) -> Option<FreesSpace> {
+        None
+    }
+
+    /// Names the directory of the store's files, if it may be on another disk than the data
+    /// directory. The node then refuses commands before either is full. Called once, before the
+    /// start.
+    fn disk(&self) -> Option<StoreDisk> {
+        None
+    }
+
+    /// Receives the place for failures that do not stop the node. Called once, before the start.
+    #[doc(hidden)]
+    fn report_to(&mut self, _errors: TaskErrors) {}
+
+    /// Runs the pending migrations, undoes them, and returns why they must not enter the log.
+    #[doc(hidden)]
+    fn rehearse(&mut self) -> Option<Obstacle> {
         None
     }
 

@@ -43,6 +43,7 @@ mod system;
 pub mod text;
 #[doc(hidden)]
 pub mod threads;
+mod traits;
 mod whole;
 
 pub use file_lock::FileLock;

@@ -22,6 +22,7 @@ use raft_core::leader::WakeUp;
 use raft_core::query::QueryTypes;
 use raft_core::state_machine::{
     Declaration, Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+    StoreDisk,
 };
 use raft_core_base::disk::{Disk, RealDisk, remove_unsynced};
 
@@ -332,6 +333,10 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
 
     fn declaration(&self) -> Option<Declaration> {
         Some(Declaration::of::<Self>(M::VERSION).with_types(types_of::<M>()))
+    }
+
+    fn disk(&self) -> Option<StoreDisk> {
+        self.directory.as_ref().map(StoreDisk::new)
     }
 
     fn frees_space(&self) -> Option<FreesSpace> {

@@ -3,19 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raft_core::{Context, Position};
-use rusqlite::config::DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY as FOREIGN_KEYS;
 use rusqlite::{ErrorCode, Result, Transaction, ffi};
 
-use crate::error::{Rejected, deterministic_code, failure};
-use crate::guards::{Author, Guards};
+use crate::authorizer::Author;
+use crate::error::{Failure, Rejected, deterministic_code, failure};
+use crate::guards::Guards;
 use crate::machine::{Input, Kind, Migration, Seed, SqliteMachine};
 use crate::state::{self, Migrated};
-use crate::{inspection, schema};
+use crate::{inspection, migration, schema, syntax};
 
 /// Number of pages that no batch can add in memory, and that only a lowered `max_page_count` lacks.
 const AMPLE_PAGES: i64 = 1 << 28;
-
-const COUNT_ORPHANS: &str = "SELECT count(*) FROM pragma_foreign_key_check";
 
 /// What outlasts an attempt. `ROLLBACK` ends the whole transaction, so the batch is repeated.
 #[derive(Default)]
@@ -29,7 +27,13 @@ pub(crate) struct Findings {
     /// Why commands were rejected.
     pub(crate) texts: BTreeMap<Position, String>,
     /// Why a migration was rejected.
-    pub(crate) failure: Option<String>,
+    pub(crate) failure: Option<Failure>,
+}
+
+impl Findings {
+    pub(crate) fn new(spills: bool) -> Findings {
+        Findings { spills, ..Findings::default() }
+    }
 }
 
 pub(crate) struct Batch<'a> {
@@ -53,7 +57,8 @@ impl Batch<'_> {
         let (seed, command) = match kind {
             Kind::Command(command) => (None, command),
             Kind::Seeded(seed, command) => (Some(seed), command),
-            Kind::Migration(migration) => return self.migrate(&migration, at).map(Err),
+            Kind::Migration(old) => return self.migrate(Author::OldMigration, &old, at).map(Err),
+            Kind::Script(script) => return self.migrate(Author::Script, &script, at).map(Err),
         };
         if at.version.max(1) > self.migrated.number {
             return Ok(Err(Rejected::NotMigrated));
@@ -67,7 +72,8 @@ impl Batch<'_> {
 
     fn check_command(&self) -> Result<()> {
         let watch = self.guards.watch();
-        let inspection::Traits { has_autoincrement, has_virtual_tables, .. } = watch.traits;
+        let has_autoincrement = watch.traits.has_autoincrement;
+        let has_virtual_tables = !watch.traits.virtual_tables.is_empty();
         drop(watch);
 
         // FTS writes at the next savepoint, and that must be able to fail this command.
@@ -81,7 +87,13 @@ impl Batch<'_> {
         Ok(())
     }
 
-    fn migrate(&mut self, migration: &Migration, at: &Context) -> Result<Rejected> {
+    /// Returns [`Rejected::Migrated`] if the database has the migration afterwards.
+    pub(crate) fn migrate(
+        &mut self,
+        author: Author,
+        migration: &Migration,
+        at: &Context,
+    ) -> Result<Rejected> {
         let &Migration { number, is_last, seed, ref sql } = migration;
         // Only the version shows that all voters know this migration.
         if at.version < number {
@@ -95,66 +107,20 @@ impl Batch<'_> {
         // It may exhaust a sequence that it has created itself.
         self.guards.watch().traits.has_autoincrement |=
             sql.to_ascii_lowercase().contains("autoincrement");
+        let run = if author == Author::Script { migration::run } else { migration::run_old };
         let outcome =
-            self.undoable(Author::Migration, at, Some(seed), |it| it.change_schema(sql))?;
+            self.undoable(author, at, Some(seed), |it| run(&it.db, it.guards, migration))?;
         self.guards.study(&self.db)?;
         if let Err(reason) = outcome {
             // Without a text, the failure is in doubt, and the next attempt may succeed.
-            if let Some(text) = self.findings.texts.remove(&at.position) {
-                self.findings.failure = Some(format!("migration {number} has failed: {text}"));
+            if let Some(why) = self.findings.texts.remove(&at.position) {
+                self.findings.failure = Some(Failure { number, why });
             }
             return Ok(reason);
         }
+        self.findings.failure.take_if(|earlier| earlier.number == number);
         self.migrated = Migrated { number, has_tables: self.migrated.has_tables || is_last };
         Ok(Rejected::Migrated)
-    }
-
-    fn change_schema(&self, sql: &str) -> Result<()> {
-        let db = &self.db;
-        self.reconnect_virtual_tables()?;
-        let has_keys = db.db_config(FOREIGN_KEYS)?;
-        let orphans_before = if has_keys { self.orphans()? } else { None };
-        schema::unlock(db)?;
-
-        // Otherwise, rebuilding a table would delete its children. The pragma does nothing here.
-        db.set_db_config(FOREIGN_KEYS, false)?;
-        let result = self.guards.around(Author::Migration, || db.execute_batch(sql));
-        db.set_db_config(FOREIGN_KEYS, has_keys)?;
-        result?;
-
-        self.reconnect_virtual_tables()?;
-        self.guards.study(db)?;
-        self.guards.check_clocks()?;
-        let problems = inspection::problems(db)?;
-        if !problems.is_empty() {
-            self.guards.note(Rejected::Unsupported);
-            return Err(failure(ffi::SQLITE_ERROR, problems.join("; ")));
-        }
-        // The count itself fails if a key no longer matches a unique key of its parent.
-        if let Some(before) = orphans_before
-            && schema::number(db, COUNT_ORPHANS)? > before
-        {
-            let text = "it leaves rows whose foreign keys have no parent";
-            return Err(failure(ffi::SQLITE_CONSTRAINT_FOREIGNKEY, text));
-        }
-
-        schema::lock(db)?;
-        state::record_schema(db)
-    }
-
-    /// A virtual table that is in use can outlive a table that it needs at its first use. This puts
-    /// every member into the state of one that has restarted.
-    fn reconnect_virtual_tables(&self) -> Result<()> {
-        // The savepoint comes first, because it makes FTS write what it has in memory.
-        self.db.execute_batch("SAVEPOINT _raft_end; PRAGMA writable_schema = RESET")
-    }
-
-    /// Counts the violations of foreign keys, unless a key is so defined that it cannot be checked.
-    fn orphans(&self) -> Result<Option<i64>> {
-        match schema::number(&self.db, COUNT_ORPHANS) {
-            Err(error) if deterministic_code(&error).is_some() => Ok(None),
-            count => count.map(Some),
-        }
     }
 
     fn undoable<T>(
@@ -213,7 +179,7 @@ impl Batch<'_> {
         };
 
         if is_certain {
-            let text = if is_full { reason.to_string() } else { error.to_string() };
+            let text = self.explain(if is_full { reason.to_string() } else { error.to_string() });
             self.findings.texts.insert(at, text);
             self.findings.left_out.insert(at, reason);
         }
@@ -226,12 +192,23 @@ impl Batch<'_> {
         Ok(reason)
     }
 
+    /// Adds what SQLite's own text leaves out: what was denied, and which statement has failed.
+    fn explain(&self, error: String) -> String {
+        let mut watch = self.guards.watch();
+        let text =
+            watch.denied.take().map_or(error, |denied| format!("{denied} cannot be replicated"));
+        match watch.place.take() {
+            Some(place) => format!("{}, in {place}", syntax::shortened(&text)),
+            None => text,
+        }
+    }
+
     fn has_ample_pages(&self) -> Result<bool> {
         let limit = schema::number(&self.db, "PRAGMA max_page_count")?;
         Ok(limit - schema::number(&self.db, "PRAGMA page_count")? > AMPLE_PAGES)
     }
 
     fn execute(&self, sql: &str) -> Result<()> {
-        self.db.prepare_cached(sql)?.execute([]).map(drop)
+        schema::cached(&self.db, sql)?.execute([]).map(drop)
     }
 }

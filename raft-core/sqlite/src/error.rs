@@ -53,6 +53,14 @@ pub enum Rejected {
     Migrated,
 }
 
+/// A migration that has changed nothing.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("migration {number} has failed: {why}")]
+pub(crate) struct Failure {
+    pub(crate) number: u32,
+    pub(crate) why: String,
+}
+
 /// Error of a call of this crate.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -100,8 +108,10 @@ impl Error {
     }
 }
 
-/// Returns the code of an error that follows from the statement and the data, and so occurs on
-/// every member. Returns `None` for all others, such as those of the disk, of memory and of locks.
+/// Returns the code of an error that follows from the statements and the data, and so occurs on
+/// every member. Returns `None` for a fault of this machine, and for a code that is not known here.
+///
+/// This holds within a write transaction, in which no other program can lock or protect the file.
 pub(crate) fn deterministic_code(error: &rusqlite::Error) -> Option<i32> {
     let code = extended_code(error).unwrap_or(ffi::SQLITE_ERROR);
     let is_deterministic = match code & 0xff {
@@ -110,9 +120,27 @@ pub(crate) fn deterministic_code(error: &rusqlite::Error) -> Option<i32> {
         | ffi::SQLITE_MISMATCH
         | ffi::SQLITE_TOOBIG
         | ffi::SQLITE_RANGE
-        | ffi::SQLITE_AUTH => true,
+        | ffi::SQLITE_AUTH
+        | ffi::SQLITE_MISUSE => true,
+        // An open statement or blob has lost its row. A change of the schema in the same batch
+        // would abort more of them, which is why `Guards::study` makes SQLite forget it.
+        ffi::SQLITE_ABORT => true,
+        // The command's own open statements are in the way, or it writes to a blob that it has
+        // opened for reading. The other extended codes of these are about files and processes.
+        ffi::SQLITE_BUSY | ffi::SQLITE_READONLY => code <= 0xff,
+        ffi::SQLITE_LOCKED => code != ffi::SQLITE_LOCKED_SHAREDCACHE,
         // FTS5 says so when it is told to delete what it never had.
-        _ => code == ffi::SQLITE_CORRUPT_VTAB,
+        ffi::SQLITE_CORRUPT => code == ffi::SQLITE_CORRUPT_VTAB,
+        // No statement fails with these, so the service's own code has chosen them.
+        ffi::SQLITE_OK
+        | ffi::SQLITE_NOTFOUND
+        | ffi::SQLITE_EMPTY
+        | ffi::SQLITE_FORMAT
+        | ffi::SQLITE_NOTICE
+        | ffi::SQLITE_WARNING
+        | ffi::SQLITE_ROW
+        | ffi::SQLITE_DONE => true,
+        _ => false,
     };
     is_deterministic.then_some(code)
 }

@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
+use rusqlite::limits::Limit;
 use rusqlite::{Connection, OpenFlags};
 
 use crate::error::Error;
@@ -12,10 +14,17 @@ use crate::machine::SqliteMachine;
 const OLDEST_SQLITE: i32 = 3_037_000;
 
 /// Longest wait for another program's lock. It outlasts the `VACUUM` of a large database.
-const LOCK_WAIT: Duration = Duration::from_secs(3600);
+pub(crate) const LOCK_WAIT: Duration = Duration::from_secs(3600);
 
 /// Number of prepared statements that a connection keeps: the service's, and a dozen of ours.
 const STATEMENTS: usize = 128;
+
+/// Longest `LIKE` or `GLOB` pattern of a read, in bytes. SQLite recurses for each wildcard, and the
+/// threads of reads have Rust's small stack.
+const READ_PATTERN_BYTES: i32 = 10_000;
+
+/// Pragmas that a usual `connect` has, and that write to the file.
+const WRITING_PRAGMAS: [&str; 4] = ["journal_mode", "auto_vacuum", "optimize", "wal_checkpoint"];
 
 /// Writes more than the cache holds, for which SQLite needs a temporary file.
 const SPILL: &str = "PRAGMA temp_store = FILE; PRAGMA temp.cache_size = 10;
@@ -51,16 +60,35 @@ impl File {
         Ok(File { path: std::path::absolute(path).map_err(Error::io)?, connect: M::connect })
     }
 
-    pub(crate) fn open(&self, flags: OpenFlags) -> rusqlite::Result<Connection> {
-        let flags = flags | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-        self.prepared(Connection::open_with_flags(&self.path, flags)?)
+    pub(crate) fn open(&self) -> rusqlite::Result<Connection> {
+        self.prepared(self.open_bare(OpenFlags::SQLITE_OPEN_READ_WRITE)?)
     }
 
     /// Opens a node's database for queries. With the flag for reading alone, the last connection
     /// to close would leave its WAL behind.
     pub(crate) fn reader(&self) -> rusqlite::Result<Connection> {
-        let db = self.open(OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+        let db = self.open()?;
         db.execute_batch("PRAGMA query_only = ON")?;
+        // Only some versions of rusqlite return a result.
+        let _ = db.set_limit(Limit::SQLITE_LIMIT_LIKE_PATTERN_LENGTH, READ_PATTERN_BYTES);
+        Ok(db)
+    }
+
+    /// Opens a database in a transaction that cannot change it.
+    #[allow(unused_mut, reason = "newer versions of rusqlite need it")]
+    pub(crate) fn view(&self) -> rusqlite::Result<Connection> {
+        let mut db = self.open_bare(OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+        let _ = db.authorizer(Some(|asked: AuthContext<'_>| match asked.action {
+            AuthAction::Pragma { pragma_name, .. }
+                if WRITING_PRAGMAS.contains(&pragma_name.to_ascii_lowercase().as_str()) =>
+            {
+                Authorization::Ignore
+            }
+            _ => Authorization::Allow,
+        }));
+
+        let db = self.prepared(db)?;
+        db.execute_batch("BEGIN")?;
         Ok(db)
     }
 
@@ -69,12 +97,23 @@ impl File {
         self.prepared(Connection::open_in_memory()?)
     }
 
+    fn open_bare(&self, access: OpenFlags) -> rusqlite::Result<Connection> {
+        let own = OpenFlags::SQLITE_OPEN_NO_MUTEX | OpenFlags::SQLITE_OPEN_PRIVATE_CACHE;
+        Connection::open_with_flags(&self.path, access | own)
+    }
+
     fn prepared(&self, mut db: Connection) -> rusqlite::Result<Connection> {
         db.busy_timeout(LOCK_WAIT)?;
         db.set_prepared_statement_cache_capacity(STATEMENTS);
         // The default depends on how SQLite was compiled.
         db.execute_batch("PRAGMA foreign_keys = ON")?;
         (self.connect)(&mut db)?;
+
+        // A `connect` from before the replication may have set these, and each could stop the node
+        // or damage its file. Raft's log makes each write durable, so checkpoints alone must sync.
+        db.busy_timeout(LOCK_WAIT)?;
+        let _ = db.progress_handler(0, None::<fn() -> bool>);
+        db.execute_batch("PRAGMA synchronous = NORMAL")?;
         Ok(db)
     }
 }

@@ -4,16 +4,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raft_core::Context;
 use rusqlite::functions::FunctionFlags;
-use rusqlite::hooks::{Action, AuthAction, AuthContext, Authorization};
+use rusqlite::hooks::{Action, AuthContext, Authorization};
 use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, Result, ffi, params_from_iter};
 use sha2::{Digest as _, Sha256};
 
+use crate::authorizer::{self, Author};
 use crate::bindings::parameter;
 use crate::error::{Rejected, failure};
 use crate::inspection::{self, CLOCKS, Traits};
 use crate::machine::Seed;
-use crate::schema::WRITE_GUARD;
+use crate::schema::{self, WRITE_GUARD};
 
 /// The functions behind the keywords, each with the one that computes it.
 const KEYWORDS: [(&str, &str); 3] =
@@ -29,24 +30,8 @@ const LOCAL_FUNCTIONS: [&str; 6] = [
     "sqlite_compileoption_used",
 ];
 
-/// Tables that do the same.
-const LOCAL_TABLES: [&str; 3] = ["dbstat", "sqlite_dbpage", "sqlite_stmt"];
-
-/// Pragmas that set nothing. `ALTER TABLE`, FTS and R-trees run the last three themselves.
-const PRAGMAS: [&str; 6] =
-    ["table_info", "table_xinfo", "foreign_key_check", "quick_check", "data_version", "page_size"];
-
 /// Largest `randomblob`, in bytes. A caller's number must not keep every member hashing.
 const RANDOM_BYTES_MAX: usize = 1 << 20;
-
-/// Whose statements the connection runs.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Author {
-    #[default]
-    ThisCrate,
-    Command,
-    Migration,
-}
 
 /// What is known of the entry that is being applied.
 #[derive(Default)]
@@ -59,6 +44,10 @@ pub(crate) struct Watch {
     asked: Vec<&'static str>,
     /// The first rule that it has broken. This counts even if `apply` ignores the error.
     pub(crate) broken: Option<Rejected>,
+    /// What the authorizer has denied first.
+    pub(crate) denied: Option<String>,
+    /// The statement of a migration that has failed.
+    pub(crate) place: Option<String>,
     /// Whether SQLite has ended the transaction of the whole batch.
     pub(crate) is_rolled_back: bool,
     pub(crate) traits: Traits,
@@ -96,13 +85,16 @@ impl Guards {
             }
         }));
         let _ = db.authorizer(Some(move |asked: AuthContext<'_>| {
-            let verdict = authorize(authorizing.watch().author, &asked);
+            let verdict = authorizer::verdict(authorizing.watch().author, &asked);
             if verdict == Authorization::Deny {
                 authorizing.note(Rejected::Forbidden);
+                authorizing.watch().denied.get_or_insert_with(|| authorizer::subject(&asked));
             }
             verdict
         }));
 
+        // Modules that need no `CREATE VIRTUAL TABLE` stay connected when the schema changes.
+        connect(db, &schema::texts(db, "PRAGMA module_list", [])?);
         guards.study(db)?;
         Ok(guards)
     }
@@ -133,11 +125,17 @@ impl Guards {
         result
     }
 
-    /// Learns the schema. Call it whenever that may have changed, also by a rollback.
+    /// Learns the schema, and brings the connection into the one state in which commands find it.
+    /// Call it whenever the schema may have changed, also by a rollback. Within a transaction, a
+    /// savepoint must come first, which makes FTS write what it has in memory.
     pub(crate) fn study(&self, db: &Connection) -> Result<()> {
-        // A restarted member has no statements that were compiled for an earlier schema either.
+        // This also clears SQLite's note that the transaction has changed the schema. With that, a
+        // command's `ROLLBACK TO` would abort its open queries.
+        schema::forget(db)?;
         db.flush_prepared_statement_cache();
+
         let traits = inspection::traits(db)?;
+        connect(db, &traits.virtual_tables);
         self.watch().traits = traits;
         Ok(())
     }
@@ -268,45 +266,21 @@ impl Guards {
     }
 }
 
-fn authorize(author: Author, asked: &AuthContext<'_>) -> Authorization {
-    let is_shared = |name: &str| {
-        let name = name.to_ascii_lowercase();
-        !name.starts_with("_raft") && !LOCAL_TABLES.contains(&name.as_str())
-    };
-    let is_migration = author == Author::Migration;
-    let is_allowed = match asked.action {
-        _ if author == Author::ThisCrate => true,
-        AuthAction::Select | AuthAction::Recursive | AuthAction::Function { .. } => true,
-        // Creating any temporary object inserts into the schema of that database.
-        AuthAction::Insert { .. } if asked.database_name == Some("temp") => false,
-        AuthAction::Savepoint { savepoint_name: name, .. }
-        | AuthAction::Read { table_name: name, .. }
-        | AuthAction::Insert { table_name: name }
-        | AuthAction::Update { table_name: name, .. }
-        | AuthAction::Delete { table_name: name } => is_shared(name),
-        AuthAction::Pragma { pragma_name, pragma_value } => {
-            match pragma_name.to_ascii_lowercase().as_str() {
-                // Many scripts set it. It has no effect in a transaction anyway.
-                "foreign_keys" if is_migration => return Authorization::Ignore,
-                "user_version" | "application_id" => is_migration || pragma_value.is_none(),
-                other => PRAGMAS.contains(&other),
-            }
-        }
-        AuthAction::CreateTable { table_name: name }
-        | AuthAction::CreateVtable { table_name: name, .. }
-        | AuthAction::CreateIndex { table_name: name, .. }
-        | AuthAction::CreateTrigger { table_name: name, .. }
-        | AuthAction::CreateView { view_name: name }
-        | AuthAction::AlterTable { table_name: name, .. }
-        | AuthAction::Reindex { index_name: name }
-        | AuthAction::DropTable { table_name: name }
-        | AuthAction::DropVtable { table_name: name, .. }
-        | AuthAction::DropIndex { table_name: name, .. }
-        | AuthAction::DropTrigger { table_name: name, .. }
-        | AuthAction::DropView { view_name: name } => is_migration && is_shared(name),
-        _ => false,
-    };
-    if is_allowed { Authorization::Allow } else { Authorization::Deny }
+/// Returns whether a function is replaced here, because the built-in one differs between members.
+pub(crate) fn is_replaced(function: &str) -> bool {
+    CLOCKS.contains(&function)
+        || KEYWORDS.iter().any(|(keyword, _)| *keyword == function)
+        || LOCAL_FUNCTIONS.contains(&function)
+        || matches!(function, "random" | "randomblob")
+}
+
+/// Connects virtual tables. Their modules run statements then, which would otherwise count as those
+/// of the first command after each start.
+fn connect(db: &Connection, tables: &[String]) {
+    for table in tables {
+        // One that cannot connect fails alike for each command that uses it.
+        let _ = db.prepare(&format!("SELECT 0 FROM {}", schema::quote(table)));
+    }
 }
 
 /// Compares as SQLite's date functions do: also a blob, and only up to a zero byte.

@@ -4,14 +4,17 @@
 //!
 //! | bytes | content |
 //! |---|---|
-//! | 8 | `raftsql` and the format, 1 |
+//! | 8 | `raftsql` and the format: 1, or 2 if a migration has a hash |
 //! | 4, 1 | the number of the last migration, and whether the service has its tables |
+//! | 4, then 4 and 32 each | in format 2: the count of hashes, and each after its number |
 //! | `X`, 4, n | a statement to run, after its length |
 //! | `P`, 4, n | a statement that is run with each following row of values |
 //! | `n`; `i`, 8; `r`, 8; `t`, 4, n; `b`, 4, n | a null, integer, real, text or blob |
 //! | `E` | the end |
 
 use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::panic::resume_unwind;
+use std::thread;
 
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
@@ -19,11 +22,13 @@ use rusqlite::types::ValueRef;
 
 use crate::bindings::parameter;
 use crate::error::Error;
+use crate::history::History;
 use crate::schema::{self, Key, Object, quote};
 use crate::state::Migrated;
 
 const MAGIC: &[u8; 7] = b"raftsql";
 const FORMAT: u8 = 1;
+const FORMAT_WITH_HASHES: u8 = 2;
 
 /// Size of the buffers: large enough that calls of the file do not count.
 const BUFFER_BYTES: usize = 64 << 10;
@@ -36,14 +41,14 @@ struct Writer<'a> {
 /// An image whose header has been read.
 pub(crate) struct Image<'a> {
     pub(crate) migrated: Migrated,
+    pub(crate) history: History,
     from: BufReader<&'a mut dyn Read>,
 }
 
 /// Writes the service's part of a database, which must be in a transaction.
 pub(crate) fn write(db: &Connection, migrated: Migrated, to: &mut dyn Write) -> Result<(), Error> {
     let mut image = Writer { db, to: BufWriter::with_capacity(BUFFER_BYTES, to) };
-    let Migrated { number, has_tables } = migrated;
-    image.put(&[MAGIC, &[FORMAT], &number.to_le_bytes(), &[has_tables.into()]])?;
+    image.header(migrated, &History::read(db)?)?;
     for name in ["user_version", "application_id"] {
         let value = schema::number(db, &format!("PRAGMA {name}"))?;
         image.statement(&format!("PRAGMA {name} = {value}"))?;
@@ -74,6 +79,18 @@ impl Writer<'_> {
         parts.iter().try_for_each(|part| self.to.write_all(part)).map_err(Error::io)
     }
 
+    fn header(&mut self, migrated: Migrated, History(hashes): &History) -> Result<(), Error> {
+        let Migrated { number, has_tables } = migrated;
+        let format = if hashes.is_empty() { FORMAT } else { FORMAT_WITH_HASHES };
+        self.put(&[MAGIC, &[format], &number.to_le_bytes(), &[has_tables.into()]])?;
+        if hashes.is_empty() {
+            return Ok(());
+        }
+
+        self.put(&[&(hashes.len() as u32).to_le_bytes()])?;
+        hashes.iter().try_for_each(|(number, hash)| self.put(&[&number.to_le_bytes(), hash]))
+    }
+
     fn put_sized(&mut self, tag: u8, bytes: &[u8]) -> Result<(), Error> {
         let length = u32::try_from(bytes.len()).expect("SQLite has no value of 2 GiB");
         self.put(&[&[tag], &length.to_le_bytes(), bytes])
@@ -94,14 +111,10 @@ impl Writer<'_> {
 
     fn table(&mut self, name: &str) -> Result<(), Error> {
         let schema::Table { stored: mut columns, key, .. } = schema::table(self.db, name)?;
-        let order = match key {
-            Key::Index(index) => format!("INDEXED BY {}", quote(&index)),
-            Key::RowId(id) => {
-                columns.insert(0, id.into());
-                format!("ORDER BY {id}")
-            }
-            Key::Hidden => return Err(Error::File(format!("{name} hides its rowid"))),
-        };
+        let order = key.order().ok_or_else(|| Error::File(format!("{name} hides its rowid")))?;
+        if let Key::RowId(id) = key {
+            columns.insert(0, id.into());
+        }
         let (name, columns) = (quote(name), columns.join(","));
         self.rows(&format!("SELECT {columns} FROM {name} {order}"), &format!("{name} ({columns})"))
     }
@@ -138,21 +151,44 @@ pub(crate) fn prepare_loading(db: &Connection) -> rusqlite::Result<()> {
     db.execute_batch("PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON")
 }
 
+/// Hands the image of a database to `load` while another thread writes it.
+pub(crate) fn stream(
+    view: &mut Connection,
+    migrated: Migrated,
+    load: impl FnOnce(Image<'_>) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let (mut reader, mut writer) = io::pipe().map_err(Error::io)?;
+    thread::scope(move |scope| {
+        let writing = scope.spawn(move || write(view, migrated, &mut writer));
+        let loaded = Image::open(&mut reader).and_then(load);
+        // A failure of either side also fails the other, so the writer must be able to finish.
+        io::copy(&mut reader, &mut io::sink()).map_err(Error::io)?;
+        writing.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+        loaded
+    })
+}
+
 impl<'a> Image<'a> {
     pub(crate) fn open(from: &'a mut dyn Read) -> Result<Image<'a>, Error> {
         let from = BufReader::with_capacity(BUFFER_BYTES, from);
-        let mut image = Image { migrated: Migrated::default(), from };
+        let mut image = Image { migrated: Migrated::default(), history: History::default(), from };
         if image.take()? != *MAGIC {
             return Err(Error::File("the snapshot was not written by raft-core-sqlite".into()));
         }
         let [format] = image.take()?;
-        if format != FORMAT {
+        if !matches!(format, FORMAT | FORMAT_WITH_HASHES) {
             let why = format!("the snapshot has format {format}; load it with a newer program");
             return Err(Error::File(why));
         }
 
         let number = u32::from_le_bytes(image.take()?);
         image.migrated = Migrated { number, has_tables: image.take()? == [1] };
+        let hashes = if format == FORMAT { 0 } else { u32::from_le_bytes(image.take()?) };
+        for _ in 0..hashes {
+            let number = u32::from_le_bytes(image.take()?);
+            let hash = image.take()?;
+            image.history.0.insert(number, hash);
+        }
         Ok(image)
     }
 

@@ -11,18 +11,21 @@ use crate::syntax::{groups, tokens};
 pub(crate) const CLOCKS: [&str; 7] =
     ["date", "time", "datetime", "julianday", "unixepoch", "strftime", "timediff"];
 
+/// SQLite's default limit of columns, in a table and in a result.
+const COLUMNS_MAX: usize = 2000;
+
 /// What the guards must know of a schema.
 #[derive(Default)]
 pub(crate) struct Traits {
     /// Those of the [`CLOCKS`] whose results an index or a generated column may hold.
     pub(crate) indexed_clocks: Vec<&'static str>,
     pub(crate) has_autoincrement: bool,
-    pub(crate) has_virtual_tables: bool,
+    pub(crate) virtual_tables: Vec<String>,
 }
 
 pub(crate) fn traits(db: &Connection) -> Result<Traits> {
     let mut traits = Traits::default();
-    for Object { kind, sql, .. } in schema::objects(db)? {
+    for Object { kind, name, sql } in schema::objects(db)? {
         let tokens = tokens(&sql);
         let kept = match kind.as_str() {
             "index" => vec![&tokens[..]],
@@ -32,7 +35,9 @@ pub(crate) fn traits(db: &Connection) -> Result<Traits> {
         let is_kept = |clock: &&str| kept.iter().any(|part| !groups(part, clock).is_empty());
         traits.indexed_clocks.extend(CLOCKS.into_iter().filter(is_kept));
         traits.has_autoincrement |= tokens.iter().any(|it| it == "autoincrement");
-        traits.has_virtual_tables |= kind == "virtual";
+        if kind == "virtual" {
+            traits.virtual_tables.push(name);
+        }
     }
     Ok(traits)
 }
@@ -61,8 +66,21 @@ pub(crate) fn problems(db: &Connection) -> Result<Vec<String>> {
     Ok(all)
 }
 
+/// Names the tables that no image can hold, because SQLite cannot select their columns together
+/// with the rowid. The migrations that 0.1.4 has logged are not asked this.
+pub(crate) fn too_wide(db: &Connection) -> Result<Vec<String>> {
+    let mut all = Vec::new();
+    for Object { name, .. } in schema::objects(db)?.iter().filter(|it| it.kind == "table") {
+        let table = schema::table(db, name)?;
+        if matches!(table.key, Key::RowId(_)) && table.stored.len() >= COLUMNS_MAX {
+            all.push(format!("{name}: a table with a rowid can have {} columns", COLUMNS_MAX - 1));
+        }
+    }
+    Ok(all)
+}
+
 pub(crate) fn has_exhausted_sequence(db: &Connection) -> Result<bool> {
-    db.prepare_cached("SELECT 1 FROM sqlite_sequence WHERE seq >= ?")?.exists([i64::MAX])
+    schema::cached(db, "SELECT 1 FROM sqlite_sequence WHERE seq >= ?")?.exists([i64::MAX])
 }
 
 /// Turns an error that every member would have into a problem.

@@ -3,31 +3,46 @@
 //! # How it works inside
 //!
 //! The engine hands a batch of entries to `store.rs`. `writer.rs` applies it in one transaction,
-//! and `batch.rs` gives each command or migration a savepoint. Meanwhile, `guards.rs` replaces or
-//! refuses what would differ between nodes. The engine's records and the crate's own state join
-//! the same commit (`state.rs`).
+//! and `batch.rs` gives each command or migration a savepoint. Meanwhile, `guards.rs` replaces the
+//! functions that would differ between nodes, and `authorizer.rs` refuses such statements. The
+//! engine's records and the crate's own state join the same commit (`state.rs`).
 //!
-//! `schema.rs` lists the objects of a database, and locks its tables against other connections.
+//! `migration.rs` changes the schema, for which `script.rs` runs the statements and `orphans.rs`
+//! checks the foreign keys. `history.rs` has the hashes of the applied migrations. `schema.rs`
+//! lists the objects of a database, and locks its tables against other connections.
 //! `inspection.rs` finds what cannot be replicated, for which it reads SQL with `syntax.rs`.
-//! `image.rs` writes and loads snapshots, and `plain.rs` uses them for import and export. `node.rs`
-//! is the handle of a running member, and `pool.rs` has its connections for reads.
+//!
+//! `image.rs` writes and loads snapshots. `plain.rs` uses them for import and export, after the
+//! checks of `source.rs`. `node.rs` is the handle of a running member, and `pool.rs` runs its
+//! reads. The thread of `upkeep.rs` keeps the WAL short, for which it holds reads back at `gate.rs`.
 
+mod authorizer;
 mod batch;
 mod bindings;
+mod checkpoint;
 mod error;
 mod file;
+mod gate;
 mod guards;
+mod history;
 mod image;
 mod inspection;
 mod machine;
+mod migration;
 mod node;
+mod orphans;
 mod plain;
 mod pool;
+mod progress;
 mod schema;
+mod script;
+mod shared;
+mod source;
 mod state;
 mod store;
 mod syntax;
 mod system;
+mod upkeep;
 mod writer;
 
 pub use error::{Error, Rejected};

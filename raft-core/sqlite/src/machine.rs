@@ -24,6 +24,10 @@ pub trait SqliteMachine: 'static {
     /// [`StateMachine::ACCEPTED_CHANGES`](raft_core::StateMachine::ACCEPTED_CHANGES).
     const ACCEPTED_CHANGES: &'static [&'static str] = &[];
 
+    /// Declares intended edits of migrations that have been applied. A node refuses a build with
+    /// any other edit, and its error has the text to add here.
+    const EDITED_MIGRATIONS: &'static [&'static str] = &[];
+
     /// Applies a command. An error undoes it, and becomes a [rejection](crate::Rejected). One of
     /// the disk stops the node instead, so **return every error that you do not expect**.
     fn apply(
@@ -39,9 +43,15 @@ pub trait SqliteMachine: 'static {
         Self::MIGRATIONS.len() as u32
     }
 
+    /// Returns whether a command only deletes data. Such a command is still accepted while a disk
+    /// is low, as with [`StateMachine::frees_space`](raft_core::StateMachine::frees_space).
+    fn frees_space(_command: &Self::Command) -> bool {
+        false
+    }
+
     /// Prepares each connection that this crate opens: add your functions, collations and modules
     /// here. They must give the same results on every member. Foreign keys are already on. Do not
-    /// change the database.
+    /// change the database. The crate keeps its own `busy_timeout`, `synchronous` and checkpoints.
     fn connect(_db: &mut Connection) -> rusqlite::Result<()> {
         Ok(())
     }
@@ -60,7 +70,10 @@ pub struct Input<C>(pub(crate) Kind<C>);
 pub(crate) enum Kind<C> {
     Command(C),
     Seeded(Seed, C),
+    /// Only 0.1.4 proposes this, and it keeps the rules of that release.
     Migration(Migration),
+    /// A migration by the rules of `script.rs`.
+    Script(Migration),
 }
 
 /// It carries its SQL, so that all members and all replays run the same, whatever their builds.
@@ -71,6 +84,15 @@ pub(crate) struct Migration {
     pub(crate) is_last: bool,
     pub(crate) seed: Seed,
     pub(crate) sql: String,
+}
+
+impl Migration {
+    /// Returns the migration that follows `done` of a build's migrations.
+    pub(crate) fn after(done: u32, all: &[&str], seed: Seed) -> Option<Migration> {
+        let sql = (*all.get(done as usize)?).to_owned();
+        let number = done + 1;
+        Some(Migration { number, is_last: number as usize == all.len(), seed, sql })
+    }
 }
 
 impl<C> Input<C> {
@@ -88,7 +110,7 @@ impl<C> Input<C> {
     pub fn command(&self) -> Option<&C> {
         match &self.0 {
             Kind::Command(command) | Kind::Seeded(_, command) => Some(command),
-            Kind::Migration(_) => None,
+            Kind::Migration(_) | Kind::Script(_) => None,
         }
     }
 }

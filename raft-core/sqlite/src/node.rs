@@ -16,7 +16,8 @@ use tokio::time::Instant;
 use crate::error::{Error, Rejected, UNREPLICATED};
 use crate::machine::{Input, SqliteMachine};
 use crate::pool::Pool;
-use crate::store::{Progress, Store};
+use crate::progress::Progress;
+use crate::store::Store;
 
 /// Longest wait of a follower for its own rejection of a command, which only adds the text.
 const TEXT_WAIT: Duration = Duration::from_secs(1);
@@ -35,7 +36,8 @@ pub struct SqliteNode<M> {
 impl<M: SqliteMachine> Store<M> {
     /// Opens or creates the database at `path`, and starts the node like [`NodeBuilder::start`].
     /// Keep the file outside the data directory, and on a local disk. Also fails like
-    /// [`open`](Store::open).
+    /// [`open`](Store::open), and at the first start of a build whose new
+    /// [migration](crate#migrations) fails on the data.
     pub async fn start(
         builder: NodeBuilder,
         path: impl AsRef<Path>,
@@ -52,7 +54,8 @@ impl<M: SqliteMachine> Store<M> {
         });
         let (builder, store) = opening.await.map_err(MachineError::new)??;
 
-        let (progress, pool) = (store.progress.subscribe(), Pool::new(store.file.clone()).into());
+        let progress = store.progress.subscribe();
+        let pool = Arc::new(Pool::new(store.file.clone(), Arc::clone(&store.shared.gate)));
         let node = Box::pin(builder.reads_through_node(true).start_on_disk(store)).await?;
         Ok(SqliteNode { handle: Handle::new(node), progress, pool })
     }
@@ -100,8 +103,9 @@ impl<M: SqliteMachine> SqliteNode<M> {
     /// Runs `look` on a blocking thread, once the service has its tables and the database is as
     /// recent as `level` requires. `ReadLevel::AtLeast(Position::default())` asks no other member.
     ///
-    /// `look` sees one position, cannot write, and delays no command. Its panic reaches the caller.
-    /// At most 16 reads run at a time. `timeout` includes the wait for a turn, but not `look`.
+    /// `look` sees one position, cannot write, and delays no command. Its panic reaches the caller,
+    /// and its statements are interrupted if the future is dropped. At most 16 reads run at a time.
+    /// `timeout` includes the wait for a turn, but not `look`.
     pub async fn read_at<T: Send + 'static>(
         &self,
         level: ReadLevel,
@@ -116,7 +120,7 @@ impl<M: SqliteMachine> SqliteNode<M> {
         }
 
         let commits = self.progress.borrow().state.commits;
-        let answer = Arc::clone(&self.pool).read(commits, left(), look).await?;
+        let answer = self.pool.read(commits, left(), look).await?;
         Ok(Answer { position: answer.position.max(at_least), ..answer })
     }
 
@@ -126,7 +130,7 @@ impl<M: SqliteMachine> SqliteNode<M> {
         let mut reasons = self.node().readiness().reasons();
         if !has_tables::<M>(&self.progress.borrow()) {
             reasons.push("tables: the service has not had all its migrations".into());
-            reasons.extend(self.progress.borrow().failure.clone());
+            reasons.extend(self.progress.borrow().obstacle.clone());
         }
         if reasons.is_empty() { Ok(()) } else { Err(format!("not ready ({})", reasons.join("; "))) }
     }
@@ -161,8 +165,8 @@ impl<M: SqliteMachine> SqliteNode<M> {
     }
 
     fn pending_migration(&self) -> String {
-        let failure = self.progress.borrow().failure.clone();
-        failure.unwrap_or_else(|| {
+        let obstacle = self.progress.borrow().obstacle.clone();
+        obstacle.unwrap_or_else(|| {
             let (next, readiness) = (self.migrations() + 1, self.node().readiness());
             format!(
                 "migration {next} has not been applied yet; it needs a leader, and a build that \

@@ -1,74 +1,239 @@
 //! Runs reads on blocking threads, each with a connection that is kept for the next.
+//!
+//! Reads wait in one line. A worker takes one at a time, and keeps its transaction for all that
+//! had arrived when it began. While any read waits, one further worker is on its way, so a slow read
+//! holds up no other.
 
-use std::panic::resume_unwind;
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use raft_core::Answer;
 use raft_core::error::ReadError;
 use rusqlite::Connection;
-use tokio::sync::Semaphore;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 
 use crate::error::Error;
 use crate::file::File;
+use crate::gate::{Gate, Pass};
+use crate::schema;
 use crate::state::{self, State};
 
 /// Number of reads that run at a time. Each connection has two files and a cache of 2 MB.
-const READS: usize = 16;
+const WORKERS: usize = 16;
+
+/// Age from which a transaction serves no further read, so that it does not keep the WAL in use.
+const SHARED_FOR: Duration = Duration::from_millis(5);
+
+/// Number of SQLite's instructions after which a read looks whether its caller has left.
+const STEPS_BETWEEN_LOOKS: i32 = 500;
 
 pub(crate) struct Pool {
     file: File,
-    idle: Mutex<Vec<Connection>>,
-    turns: Arc<Semaphore>,
+    gate: Arc<Gate>,
+    runtime: Handle,
+    line: Mutex<Line>,
+}
+
+#[derive(Default)]
+struct Line {
+    waiting: VecDeque<Read>,
+    /// Number of reads that have ever arrived.
+    arrivals: u64,
+    workers: usize,
+    /// Whether a worker has been called, and has not looked at the line yet.
+    is_worker_coming: bool,
+    idle: Vec<Connection>,
+}
+
+/// Runs the caller's closure, and sends the outcome. Returns `false` if the closure has panicked.
+type Look = Box<dyn FnOnce(Result<(&Connection, State), Error>) -> bool + Send>;
+
+struct Read {
+    arrival: u64,
+    /// Number of commits that the database must have had.
+    commits: i64,
+    caller: Arc<Caller>,
+    look: Look,
+}
+
+#[derive(Default)]
+struct Caller {
+    has_left: AtomicBool,
+    has_turn: AtomicBool,
+}
+
+/// Ends a read when its future is dropped.
+struct Presence(Arc<Caller>);
+
+/// A connection, with the transaction in which it is.
+struct Reader {
+    db: Connection,
+    view: Option<View>,
+}
+
+struct View {
+    state: State,
+    /// It serves the reads that have arrived up to this one.
+    arrivals: u64,
+    pass: Pass,
 }
 
 impl Pool {
-    pub(crate) fn new(file: File) -> Pool {
-        Pool { file, idle: Mutex::default(), turns: Semaphore::new(READS).into() }
+    /// Reads will run on the blocking threads of the present runtime.
+    pub(crate) fn new(file: File, gate: Arc<Gate>) -> Pool {
+        Pool { file, gate, runtime: Handle::current(), line: Mutex::default() }
     }
 
     /// Runs `look` in one transaction, on a database that must have had `commits`.
     pub(crate) async fn read<T: Send + 'static>(
-        self: Arc<Self>,
+        self: &Arc<Self>,
         commits: i64,
         timeout: Duration,
         look: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<Answer<T>, Error> {
-        let turn = tokio::time::timeout(timeout, Arc::clone(&self.turns).acquire_owned()).await;
-        let turn = turn.map_err(|_| ReadError::Timeout)?;
-
-        let reading = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
-            let kept = self.idle().pop();
-            let db = kept.map_or_else(|| self.file.reader(), Ok)?;
-            let answer = read(&db, commits, look);
-            // A connection that is still in its transaction would show old rows for ever.
-            if db.is_autocommit() {
-                self.idle().push(db);
-            }
-            answer
+        let presence = Presence(Arc::default());
+        let (sender, mut outcome) = oneshot::channel();
+        let look: Look = Box::new(move |view| {
+            let answer = catch_unwind(AssertUnwindSafe(|| {
+                let (db, state) = view?;
+                Ok(Answer { position: state.position, value: look(db)? })
+            }));
+            let has_returned = answer.is_ok();
+            let _ = sender.send(answer);
+            has_returned
         });
-        reading.await.unwrap_or_else(|error| match error.try_into_panic() {
-            Ok(panic) => resume_unwind(panic),
-            // The runtime is shutting down.
-            Err(_) => Err(ReadError::Timeout.into()),
-        })
+        self.line_up(commits, Arc::clone(&presence.0), look);
+
+        let outcome = match tokio::time::timeout(timeout, &mut outcome).await {
+            Ok(outcome) => outcome,
+            Err(_) if presence.0.has_turn.load(Ordering::Relaxed) => outcome.await,
+            Err(_) => return Err(ReadError::Timeout.into()),
+        };
+        // The read is dropped only if the runtime is shutting down.
+        outcome.map_err(|_| ReadError::Timeout)?.unwrap_or_else(|panic| resume_unwind(panic))
     }
 
-    fn idle(&self) -> MutexGuard<'_, Vec<Connection>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    fn line_up(self: &Arc<Self>, commits: i64, caller: Arc<Caller>, look: Look) {
+        let mut line = self.line();
+        // While all workers are busy, nobody else would remove it.
+        let abandoned = line.waiting.pop_front_if(|first| first.caller.has_left());
+        line.arrivals += 1;
+        let read = Read { arrival: line.arrivals, commits, caller, look };
+        line.waiting.push_back(read);
+        self.call_worker(line);
+        drop(abandoned);
+    }
+
+    fn call_worker(self: &Arc<Self>, mut line: MutexGuard<'_, Line>) {
+        if line.waiting.is_empty() || line.is_worker_coming || line.workers == WORKERS {
+            return;
+        }
+        line.is_worker_coming = true;
+        line.workers += 1;
+        drop(line);
+
+        let pool = Arc::clone(self);
+        self.runtime.spawn_blocking(move || pool.work());
+    }
+
+    fn work(self: Arc<Self>) {
+        let mut line = self.line();
+        line.is_worker_coming = false;
+        let mut reader = line.idle.pop().map(|db| Reader { db, view: None });
+
+        loop {
+            if let Some(read) = line.waiting.pop_front() {
+                self.call_worker(line);
+                reader = self.serve(reader, read);
+            } else if let Some(open) = reader.take_if(|it| it.view.is_some()) {
+                drop(line);
+                reader = open.end_view();
+            } else {
+                line.idle.extend(reader.map(|it| it.db));
+                line.workers -= 1;
+                return;
+            }
+            line = self.line();
+        }
+    }
+
+    /// Returns the reader if it is fit for another read.
+    fn serve(&self, reader: Option<Reader>, read: Read) -> Option<Reader> {
+        let (mut reader, state) = match self.view_for(reader, read.arrival) {
+            Ok(opened) => opened,
+            Err(error) => {
+                (read.look)(Err(error.into()));
+                return None;
+            }
+        };
+        if read.caller.has_left() {
+            return Some(reader);
+        }
+        if state.commits < read.commits {
+            (read.look)(Err(state::replaced()));
+            return Some(reader);
+        }
+
+        // Unlike an interrupt, the handler cannot come too early, or hit the next read.
+        read.caller.has_turn.store(true, Ordering::Relaxed);
+        let caller = read.caller;
+        let _ = reader.db.progress_handler(STEPS_BETWEEN_LOOKS, Some(move || caller.has_left()));
+        let has_returned = (read.look)(Ok((&reader.db, state)));
+        let _ = reader.db.progress_handler(0, None::<fn() -> bool>);
+        has_returned.then_some(reader)
+    }
+
+    /// Returns a reader in a transaction that began after a read had arrived.
+    fn view_for(&self, reader: Option<Reader>, arrival: u64) -> rusqlite::Result<(Reader, State)> {
+        let db = match reader {
+            Some(Reader { db, view: Some(view) })
+                if arrival <= view.arrivals
+                    && view.pass.age() < SHARED_FOR
+                    && !db.is_autocommit() =>
+            {
+                let state = view.state;
+                return Ok((Reader { db, view: Some(view) }, state));
+            }
+            other => other.and_then(Reader::end_view).map(|it| it.db),
+        };
+        let db = db.map_or_else(|| self.file.reader(), Ok)?;
+
+        // The order matters: the transaction begins with its first read.
+        let pass = self.gate.admit_read();
+        let arrivals = self.line().arrivals;
+        schema::cached(&db, "BEGIN")?.execute([])?;
+        let state = State::read(&db)?;
+        Ok((Reader { db, view: Some(View { state, arrivals, pass }) }, state))
+    }
+
+    fn line(&self) -> MutexGuard<'_, Line> {
+        self.line.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn read<T>(
-    db: &Connection,
-    commits: i64,
-    look: impl FnOnce(&Connection) -> rusqlite::Result<T>,
-) -> Result<Answer<T>, Error> {
-    let view = db.unchecked_transaction()?;
-    let state = State::read(&view)?;
-    if state.commits < commits {
-        return Err(state::replaced());
+impl Reader {
+    /// Returns `None` if the connection stays in its transaction, and so would show old rows.
+    fn end_view(mut self) -> Option<Reader> {
+        if !self.db.is_autocommit() {
+            schema::cached(&self.db, "ROLLBACK").and_then(|mut it| it.execute([])).ok()?;
+        }
+        self.view = None;
+        Some(self)
     }
-    Ok(Answer { position: state.position, value: look(&view)? })
+}
+
+impl Caller {
+    fn has_left(&self) -> bool {
+        self.has_left.load(Ordering::Relaxed)
+    }
+}
+
+impl Drop for Presence {
+    fn drop(&mut self) {
+        self.0.has_left.store(true, Ordering::Relaxed);
+    }
 }

@@ -1,6 +1,7 @@
-//! The service's objects in a database, and the triggers that keep other connections from writing.
+//! The service's objects in a database, and those with which this crate keeps other connections
+//! from changing its rows.
 
-use rusqlite::{Connection, Params, Result, Row};
+use rusqlite::{CachedStatement, Connection, Params, Result, Row};
 
 /// A function that only the applying connection has. Others see its name in their error.
 pub(crate) const WRITE_GUARD: &str = "only_raft_may_write";
@@ -34,6 +35,17 @@ pub(crate) enum Key {
     Hidden,
 }
 
+impl Key {
+    /// Returns the clause with which a query of the whole table gives its rows in this order.
+    pub(crate) fn order(&self) -> Option<String> {
+        match self {
+            Key::Index(index) => Some(format!("INDEXED BY {}", quote(index))),
+            Key::RowId(id) => Some(format!("ORDER BY {id}")),
+            Key::Hidden => None,
+        }
+    }
+}
+
 pub(crate) fn rows<T>(db: &Connection, sql: &str, params: impl Params) -> Result<Vec<T>>
 where
     T: for<'a> TryFrom<&'a Row<'a>, Error = rusqlite::Error>,
@@ -46,7 +58,18 @@ pub(crate) fn texts(db: &Connection, sql: &str, params: impl Params) -> Result<V
 }
 
 pub(crate) fn number(db: &Connection, sql: &str) -> Result<i64> {
-    db.prepare_cached(sql)?.query_row([], |row| row.get(0))
+    db.prepare(sql)?.query_row([], |row| row.get(0))
+}
+
+/// Prepares a frequent statement of this crate. The authorizer does not see a statement that is in
+/// the cache, so the comment keeps a command with the same text from finding it there.
+pub(crate) fn cached<'a>(db: &'a Connection, sql: &str) -> Result<CachedStatement<'a>> {
+    db.prepare_cached(&["/* raft-core-sqlite */ ", sql].concat())
+}
+
+/// Makes SQLite read the schema again, and disconnects all virtual tables.
+pub(crate) fn forget(db: &Connection) -> Result<()> {
+    db.execute_batch("PRAGMA writable_schema = RESET")
 }
 
 pub(crate) fn quote(name: &str) -> String {
@@ -58,7 +81,7 @@ pub(crate) fn quote(name: &str) -> String {
 pub(crate) fn objects(db: &Connection) -> Result<Vec<Object>> {
     let all = "SELECT iif(type = 'table' AND NOT ifnull(rootpage, 0), 'virtual', type) AS kind,
         name, sql FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB '_raft*'
-        ORDER BY instr(?, kind), rowid";
+        AND name NOT GLOB 'raft_keeps_rowids *' ORDER BY instr(?, kind), rowid";
     let object = |(kind, name, sql)| Object { kind, name, sql };
     Ok(rows(db, all, [KINDS])?.into_iter().map(object).collect())
 }
@@ -100,14 +123,52 @@ pub(crate) fn lock(db: &Connection) -> Result<()> {
             ))?;
         }
     }
-    Ok(())
+    keep_rowids(db).map(drop)
 }
 
+/// Gives an empty index to each table whose rows a `VACUUM` would renumber, which it does unless the
+/// table has a key or an index. Returns whether there was such a table.
+///
+/// After a rollback, 0.1.4 takes these for indexes of the service, so they must not change its
+/// migrations. That is why their names are not reserved ones. And each has an expression of its
+/// own, because `INSERT INTO a SELECT * FROM b` copies rowids between tables with equal indexes.
+pub(crate) fn keep_rowids(db: &Connection) -> Result<bool> {
+    let keyless = "SELECT name FROM pragma_table_list t WHERE schema = 'main' AND type = 'table'
+        AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_raft*'
+        AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name))
+        AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk) ORDER BY name";
+    let tables = texts(db, keyless, [])?;
+    for table in &tables {
+        // A table that 0.1.4 has renamed may still have the index of this name.
+        let mut name = format!("raft_keeps_rowids {table}");
+        while db
+            .prepare("SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE")?
+            .exists([&name])?
+        {
+            name.push('+');
+        }
+        let text = name.replace('\'', "''");
+        let (name, table) = (quote(&name), quote(table));
+        db.execute_batch(&format!("CREATE INDEX {name} ON {table} ('{text}' || '') WHERE 0"))?;
+    }
+    Ok(!tables.is_empty())
+}
+
+/// Drops what [`lock`] has created.
 pub(crate) fn unlock(db: &Connection) -> Result<()> {
-    let ours =
-        "SELECT name FROM sqlite_schema WHERE type = 'trigger' AND name GLOB '_raft_guard *'";
-    let drop = |name: &String| db.execute_batch(&format!("DROP TRIGGER {}", quote(name)));
-    texts(db, ours, [])?.iter().try_for_each(drop)
+    let ours = "SELECT type, name FROM sqlite_schema
+        WHERE type = 'trigger' AND name GLOB '_raft_guard *'
+        OR type = 'index' AND name GLOB 'raft_keeps_rowids *'";
+    let drop =
+        |(kind, name): &(String, String)| db.execute_batch(&format!("DROP {kind} {}", quote(name)));
+    rows(db, ours, [])?.iter().try_for_each(drop)
+}
+
+/// Drops the results of `ANALYZE`. With them, this member's queries would find rows in another
+/// order than those of the others.
+pub(crate) fn drop_statistics(db: &Connection) -> Result<()> {
+    let all = texts(db, "SELECT name FROM sqlite_schema WHERE name GLOB 'sqlite_stat[1-4]'", [])?;
+    all.iter().try_for_each(|name| db.execute_batch(&format!("DROP TABLE {name}")))
 }
 
 /// Drops all objects of the service. Foreign keys must be off.

@@ -7,11 +7,17 @@ use rusqlite::{Connection, Result};
 use crate::error::Error;
 use crate::schema;
 
-pub(crate) const TABLES: [&str; 5] =
-    ["_raft_records", "_raft_state", "_raft_schema", "_raft_zero", "_raft_sequence"];
+pub(crate) const TABLES: [&str; 6] =
+    ["_raft_records", "_raft_state", "_raft_schema", "_raft_zero", "_raft_sequence", HASHES];
+
+/// The table of `history.rs`.
+pub(crate) const HASHES: &str = "_raft_migrations";
 
 /// The layout of these tables. Every later one must keep the column `format` of `_raft_state`.
 const FORMAT: i64 = 1;
+
+/// The layout once [`HASHES`] exists. 0.1.4 refuses it.
+const FORMAT_WITH_HASHES: i64 = 2;
 
 const CREATE: &str = "
     CREATE TABLE _raft_records (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID;
@@ -65,7 +71,7 @@ impl Migrated {
 
 impl State {
     pub(crate) fn read(db: &Connection) -> Result<State> {
-        db.prepare_cached("SELECT * FROM _raft_state")?.query_row([], |row| {
+        schema::cached(db, "SELECT * FROM _raft_state")?.query_row([], |row| {
             let unsigned = |column: usize| row.get(column).map(i64::cast_unsigned);
             Ok(State {
                 commits: row.get(0)?,
@@ -77,8 +83,8 @@ impl State {
 
     /// Stores the state and the engine's records, in the transaction of the service's rows.
     pub(crate) fn write(&self, db: &Connection, records: &Records) -> Result<()> {
-        let mut put = db.prepare_cached("REPLACE INTO _raft_records VALUES (?, ?)")?;
-        let mut remove = db.prepare_cached("DELETE FROM _raft_records WHERE key = ?")?;
+        let mut put = schema::cached(db, "REPLACE INTO _raft_records VALUES (?, ?)")?;
+        let mut remove = schema::cached(db, "DELETE FROM _raft_records WHERE key = ?")?;
         for (key, value) in records {
             match value {
                 Some(value) => put.execute((key, value))?,
@@ -90,7 +96,7 @@ impl State {
             SET commits = ?, term = ?, position = ?, migrations = ?, has_tables = ?";
         let (term, index) = (self.position.term.cast_signed(), self.position.index.cast_signed());
         let row = (self.commits, term, index, self.migrated.number, self.migrated.has_tables);
-        db.prepare_cached(update)?.execute(row).map(drop)
+        schema::cached(db, update)?.execute(row).map(drop)
     }
 
     /// Fails unless the database is still in this state.
@@ -113,10 +119,15 @@ pub(crate) fn exists(db: &Connection) -> Result<bool> {
 /// Fails if a later release has written this database of a node. Call it before any other use.
 pub(crate) fn check_format(db: &Connection) -> Result<(), Error> {
     let format = schema::number(db, "SELECT format FROM _raft_state")?;
-    if format == FORMAT {
+    if matches!(format, FORMAT | FORMAT_WITH_HASHES) {
         return Ok(());
     }
     Err(Error::File(format!("the database has format {format}; open it with a newer program")))
+}
+
+pub(crate) fn set_format(db: &Connection, has_hashes: bool) -> Result<()> {
+    let format = if has_hashes { FORMAT_WITH_HASHES } else { FORMAT };
+    db.execute("UPDATE _raft_state SET format = ?", [format]).map(drop)
 }
 
 pub(crate) fn create(db: &Connection) -> Result<()> {

@@ -5,33 +5,36 @@ use std::fmt;
 use std::io::Read;
 use std::marker::PhantomData;
 use std::path::Path;
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use raft_core::command::support::{MIGRATION_TASK, Obstacle, version_in};
 use raft_core::command::{Protocol, codec};
 use raft_core::leader::WakeUp;
+use raft_core::metric::TaskErrors;
 use raft_core::state_machine::{
-    Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+    Declaration, Entry, FreesSpace, MachineError, OnDiskStateMachine, RecordChanges, Records,
+    SnapshotWriter, StoreDisk,
 };
 use raft_core::{Command, Position};
 use rusqlite::Connection;
 use tokio::sync::watch;
 
-use crate::error::{Error, Rejected};
+use crate::error::{Error, Failure, Rejected};
 use crate::file::{self, File};
+use crate::history::History;
 use crate::image::{self, Image};
 use crate::machine::{Input, Kind, Migration, Seed, SqliteMachine, new_seed};
+use crate::progress::Progress;
 use crate::schema;
+use crate::shared::Shared;
 use crate::state::{self, State};
+use crate::upkeep::Upkeep;
 use crate::writer::Writer;
 
-/// Number of rejections whose texts are kept. Their proposers ask within milliseconds.
-const TEXTS_KEPT: usize = 1024;
-
-/// Longest text that is kept, in bytes. It may quote a caller's value.
-const TEXT_BYTES_MAX: usize = 1024;
-
-/// Pause before a failed migration is tried again, because each attempt holds up all commands.
+/// Pause before a migration that has failed in the log enters it again, because each attempt holds
+/// up all members.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
 /// The database of one member. [`Store::start`] runs a node on it.
@@ -40,21 +43,28 @@ const RETRY_PAUSE: Duration = Duration::from_secs(30);
 /// an [`OnDiskStateMachine`], for raft-core's test kit.
 pub struct Store<M> {
     pub(crate) file: File,
-    writer: Writer,
+    /// It comes first, so that its thread has ended when the writer closes the file.
+    _upkeep: Upkeep,
+    pub(crate) shared: Arc<Shared>,
     pub(crate) progress: watch::Sender<Progress>,
     /// For the migrations that this member proposes.
     seed: Seed,
+    /// Why the applied migrations are not those of this build.
+    difference: Option<String>,
+    /// Why a pending migration has failed, in its last rehearsal or in the log.
+    failure: Option<Failure>,
+    has_failed_in_log: bool,
+    passed: Option<Passed>,
     machine: PhantomData<fn() -> M>,
 }
 
-/// What the handles of a node know of its database.
-#[derive(Default)]
-pub(crate) struct Progress {
-    pub(crate) state: State,
-    /// Why the next migration has failed, if it was tried since the start.
-    pub(crate) failure: Option<String>,
-    /// Why the latest rejected commands have failed.
-    pub(crate) texts: BTreeMap<Position, String>,
+/// A rehearsal in which all pending migrations have succeeded.
+struct Passed {
+    /// It stands while no command has been applied after this one.
+    position: Position,
+    /// It also stands for as long as it took. Otherwise a long rehearsal might cost each leader its
+    /// lead, and be repeated by the next for ever.
+    until: Instant,
 }
 
 impl<M: SqliteMachine> Store<M> {
@@ -62,55 +72,92 @@ impl<M: SqliteMachine> Store<M> {
     ///
     /// # Errors
     /// If it is a plain database, if another program has changed its schema, if it has a later
-    /// format or more migrations than this build knows, or if SQLite cannot write temporary files.
-    /// The file is not changed then.
+    /// format or other migrations than this build, or if SQLite cannot write temporary files. Its
+    /// rows are not changed then.
     pub fn open(path: impl AsRef<Path>) -> Result<Store<M>, Error> {
         const { assert!(!M::MIGRATIONS.is_empty(), "a service needs at least one migration") };
-        let open = || {
-            let file = File::new::<M>(path.as_ref())?;
-            file::check_temporary_files()?;
-            let writer = Writer::open(&file)?;
-            writer.state.migrated.check(M::MIGRATIONS.len())?;
-            let progress = Progress { state: writer.state, ..Progress::default() };
-            let progress = watch::Sender::new(progress);
-            Ok(Store { file, writer, progress, seed: new_seed(), machine: PhantomData })
-        };
-        open().map_err(|error: Error| error.at(path.as_ref()))
+        Store::open_file(path.as_ref()).map_err(|error| error.at(path.as_ref()))
+    }
+
+    fn open_file(path: &Path) -> Result<Store<M>, Error> {
+        let file = File::new::<M>(path)?;
+        file::check_temporary_files()?;
+        let writer = Writer::open(&file)?;
+        writer.state.migrated.check(M::MIGRATIONS.len())?;
+        History::read(&writer.db)?.check::<M>().map_err(Error::File)?;
+
+        let progress = watch::Sender::new(Progress { state: writer.state, ..Progress::default() });
+        let target = file.path.canonicalize().map_err(Error::io)?;
+        let disk = StoreDisk::new(target.parent().unwrap_or(&target));
+        let shared = Arc::new(Shared::new(writer, disk));
+        Ok(Store {
+            _upkeep: Upkeep::start(&file, &shared, progress.subscribe())?,
+            file,
+            shared,
+            progress,
+            seed: new_seed(),
+            difference: None,
+            failure: None,
+            has_failed_in_log: false,
+            passed: None,
+            machine: PhantomData,
+        })
     }
 
     pub(crate) fn declared() -> Declaration {
         Declaration::of::<Store<M>>(M::MIGRATIONS.len() as u32).accepting(M::ACCEPTED_CHANGES)
     }
 
-    /// Tells the handles and the log of a committed change.
-    fn publish(&self, texts: BTreeMap<Position, String>, failure: Option<String>) {
-        let state = self.writer.state;
-        let is_migrated = self.progress.borrow().state.migrated.number < state.migrated.number;
-        if is_migrated {
-            tracing::info!(migration = state.migrated.number, "the database has been migrated");
-        }
-        if let Some(why) = &failure {
-            tracing::error!(
-                why,
-                "a migration has changed nothing, and will be tried again; correct the data with \
-                 commands, or roll out a build with corrected SQL"
-            );
-        }
+    fn state(&self) -> State {
+        self.progress.borrow().state
+    }
 
+    /// Tells the handles of a committed change.
+    fn publish(&self, state: State, texts: BTreeMap<Position, String>) {
         self.progress.send_modify(|progress| {
             progress.state = state;
-            if is_migrated || failure.is_some() {
-                progress.failure = failure;
-            }
-            for (position, text) in texts {
-                let text = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
-                tracing::debug!(%position, text, "a command was rejected");
-                progress.texts.insert(position, text.to_owned());
-                if progress.texts.len() > TEXTS_KEPT {
-                    progress.texts.pop_first();
-                }
-            }
+            texts.iter().for_each(|(position, text)| progress.keep_text(*position, text));
         });
+    }
+
+    /// Takes note that the database has had other migrations than before.
+    fn follow_migrations(&mut self) -> Result<(), Error> {
+        let history = History::read(&self.shared.writer().db)?;
+        self.difference = history.check::<M>().err();
+        self.failure = None;
+        self.has_failed_in_log = false;
+        self.report();
+        Ok(())
+    }
+
+    fn obstacle(&self) -> Option<Obstacle> {
+        let fails = |it: &Failure| Obstacle::Fails { version: it.number, why: it.to_string() };
+        self.difference.clone().map(Obstacle::Differs).or(self.failure.as_ref().map(fails))
+    }
+
+    /// Tells the handles, the operator and the log what keeps the next migration back.
+    fn report(&self) {
+        let obstacle = self.obstacle();
+        let problem = obstacle.as_ref().map(|obstacle| self.with_advice(obstacle));
+        self.progress.send_modify(|it| it.obstacle = obstacle.map(|it| it.to_string()));
+        if self.shared.report(MIGRATION_TASK, problem.as_deref()) {
+            tracing::error!(why = problem, "the database cannot be migrated; do as `why` says");
+        }
+    }
+
+    fn with_advice(&self, obstacle: &Obstacle) -> String {
+        let Obstacle::Fails { why, .. } = obstacle else { return obstacle.to_string() };
+        let logged = self.records().map_or(u32::MAX, |records| version_in(&records));
+        let applied = self.state().migrated;
+        let way_back =
+            match applied.has_tables && logged <= applied.number && !self.has_failed_in_log {
+                true => ", or go back to the previous build and correct the data with that",
+                false => "",
+            };
+        format!(
+            "{why}. It has changed nothing. Roll out a build in which that migration is corrected \
+             or mends the data first{way_back}"
+        )
     }
 
     /// Returns a connection that keeps seeing the present content.
@@ -118,7 +165,7 @@ impl<M: SqliteMachine> Store<M> {
         let view = self.file.reader()?;
         view.execute_batch("BEGIN")?;
         // The first read fixes the view. What another program has changed must reach no backup.
-        self.writer.state.check(&view)?;
+        self.state().check(&view)?;
         state::check_schema(&view)?;
         Ok(view)
     }
@@ -126,9 +173,14 @@ impl<M: SqliteMachine> Store<M> {
     fn replace(&mut self, from: Option<&mut dyn Read>, records: &Records) -> Result<(), Error> {
         let image = from.map(Image::open).transpose()?;
         image.iter().try_for_each(|image| image.migrated.check(M::MIGRATIONS.len()))?;
-        self.writer.replace(&self.file, image, records)?;
-        self.publish(BTreeMap::new(), None);
-        Ok(())
+
+        let mut writer = self.shared.writer();
+        writer.replace(&self.file, image, records)?;
+        self.publish(writer.state, BTreeMap::new());
+        drop(writer);
+
+        self.passed = None;
+        self.follow_migrations()
     }
 
     fn failed(&self, error: impl Into<Error>) -> MachineError {
@@ -143,14 +195,14 @@ impl<M: SqliteMachine> Protocol for Store<M> {
     fn command_version(input: &Input<M::Command>) -> u32 {
         match &input.0 {
             Kind::Command(command) | Kind::Seeded(_, command) => M::version_of(command).max(1),
-            Kind::Migration(migration) => migration.number,
+            Kind::Migration(migration) | Kind::Script(migration) => migration.number,
         }
     }
 
     /// A migration carries its SQL, which would give a client the whole database. Its bytes do not
     /// depend on the type of the commands, so none of the application's code has to run.
     fn is_for_members(bytes: &[u8]) -> bool {
-        matches!(codec::decode::<Kind<()>>(bytes), Ok(Kind::Migration(_)))
+        matches!(codec::decode::<Kind<()>>(bytes), Ok(Kind::Migration(_) | Kind::Script(_)))
     }
 }
 
@@ -160,11 +212,12 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
     }
 
     fn holds_data(&self) -> Result<bool, MachineError> {
-        Ok(!schema::objects(&self.writer.db).map_err(|error| self.failed(error))?.is_empty())
+        let objects = schema::objects(&self.shared.writer().db);
+        Ok(!objects.map_err(|error| self.failed(error))?.is_empty())
     }
 
     fn records(&self) -> Result<Vec<(Vec<u8>, Vec<u8>)>, MachineError> {
-        state::records(&self.writer.db).map_err(|error| self.failed(error))
+        state::records(&self.shared.writer().db).map_err(|error| self.failed(error))
     }
 
     fn apply(
@@ -172,15 +225,40 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
         entries: &[Entry],
         records: RecordChanges<'_>,
     ) -> Result<Vec<Bytes>, MachineError> {
-        let (replies, findings) = self.writer.apply::<M, Store<M>>(entries, records)?;
-        self.publish(findings.texts, findings.failure);
+        if let Some(fault) = self.shared.fault.get() {
+            return Err(self.failed(Error::File(fault.clone())));
+        }
+        let before = self.state();
+        let mut writer = self.shared.writer();
+        let (replies, findings) = writer.apply::<M, Store<M>>(entries, records)?;
+        let state = writer.state;
+        self.publish(state, findings.texts);
+        drop(writer);
+
+        if state.migrated.number > before.migrated.number {
+            tracing::info!(migration = state.migrated.number, "the database has been migrated");
+            // A pass has covered all pending migrations, so it outlasts each of them.
+            let passed = self.passed.take().filter(|it| it.position == before.position);
+            self.passed = passed.map(|it| Passed { position: state.position, ..it });
+            self.follow_migrations().map_err(|error| self.failed(error))?;
+        }
+        if let Some(failure) = findings.failure {
+            self.failure = Some(failure);
+            self.has_failed_in_log = true;
+            self.passed = None;
+            self.report();
+        }
         Ok(replies)
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
+        let pass = self.shared.gate.admit_snapshot();
         let view = self.view().map_err(|error| self.failed(error))?;
-        let migrated = self.writer.state.migrated;
-        Ok(Box::new(move |to| image::write(&view, migrated, to).map_err(MachineError::new)))
+        let migrated = self.state().migrated;
+        Ok(Box::new(move |to| {
+            let _pass = pass;
+            image::write(&view, migrated, to).map_err(MachineError::new)
+        }))
     }
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
@@ -191,19 +269,51 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
         self.replace(None, &[]).map_err(|error| self.failed(error))
     }
 
-    /// Proposes the next migration. The engine holds it back until all voters read its version.
+    /// Proposes the next migration. The engine holds it back until all members read it, and it has
+    /// been rehearsed.
     fn next_wake_up(&self) -> Result<Option<WakeUp>, MachineError> {
-        let done = self.writer.state.migrated.number;
-        let Some(sql) = M::MIGRATIONS.get(done as usize) else { return Ok(None) };
-        let number = done + 1;
-        let is_last = number as usize == M::MIGRATIONS.len();
-        let migration = Migration { number, is_last, seed: self.seed, sql: (*sql).to_owned() };
-        let input = Input::<M::Command>(Kind::Migration(migration));
+        let done = self.state().migrated.number;
+        let Some(migration) = Migration::after(done, M::MIGRATIONS, self.seed) else {
+            return Ok(None);
+        };
+        let version = migration.number;
+        let input = Input::<M::Command>(Kind::Script(migration));
 
-        let payload = codec::encode(&input).map_err(MachineError::new)?;
-        let has_failed = self.progress.borrow().failure.is_some();
-        let pause = if has_failed { RETRY_PAUSE } else { Duration::ZERO };
-        Ok(Some(WakeUp::new(0, Command::new(payload).with_version(number)).at_most_every(pause)))
+        let command = Command::new(codec::encode(&input).map_err(MachineError::new)?);
+        let pause = if self.has_failed_in_log { RETRY_PAUSE } else { Duration::ZERO };
+        Ok(Some(WakeUp::new(0, command.with_version(version)).at_most_every(pause).migrating()))
+    }
+
+    fn rehearse(&mut self) -> Option<Obstacle> {
+        let State { position, migrated, .. } = self.state();
+        let is_pending = (migrated.number as usize) < M::MIGRATIONS.len();
+        let stands = |it: &Passed| it.position == position || Instant::now() < it.until;
+
+        if is_pending && !self.passed.as_ref().is_some_and(stands) && self.difference.is_none() {
+            tracing::debug!(migration = migrated.number + 1, "rehearsing the pending migrations");
+            let began = Instant::now();
+            self.failure = self.shared.writer().rehearse(M::MIGRATIONS, |_| Ok(()));
+            let passed = Passed { position, until: Instant::now() + began.elapsed() };
+            self.passed = self.failure.is_none().then_some(passed);
+            self.report();
+        }
+        self.obstacle()
+    }
+
+    fn frees_space(&self) -> Option<FreesSpace> {
+        Some(|version, bytes| {
+            let input = Store::<M>::read_command(version, bytes);
+            input.is_ok_and(|input| input.command().is_some_and(M::frees_space))
+        })
+    }
+
+    fn disk(&self) -> Option<StoreDisk> {
+        Some(self.shared.disk.clone())
+    }
+
+    fn report_to(&mut self, errors: TaskErrors) {
+        errors.clear(MIGRATION_TASK);
+        let _ = self.shared.errors.set(errors);
     }
 }
 

@@ -1,28 +1,103 @@
-//! Reads as much of SQL as the inspection of a schema needs.
+//! Reads as much of SQL as the inspection of a schema and the running of a script need.
+
+use std::ops::Range;
+
+/// Longest part of a statement that an error shows, in bytes.
+const SHOWN_BYTES: usize = 200;
+
+/// One statement of a script, without the comments around it and without its semicolon.
+pub(crate) struct Statement<'a> {
+    pub(crate) sql: &'a str,
+    /// The script up to the statement.
+    before: &'a str,
+}
+
+impl Statement<'_> {
+    /// Returns the words that tell an error where it has occurred.
+    pub(crate) fn place(&self) -> String {
+        format!("line {}: {}", self.before.matches('\n').count() + 1, shortened(self.sql))
+    }
+}
+
+/// Returns the beginning of a statement, on one line.
+pub(crate) fn shortened(sql: &str) -> String {
+    let shown = &sql[..sql.floor_char_boundary(SHOWN_BYTES)];
+    let words = Vec::from_iter(shown.split_whitespace()).join(" ");
+    if shown.len() < sql.len() { words + " ..." } else { words }
+}
+
+/// Splits a script where SQLite would, and leaves out empty statements.
+pub(crate) fn statements(script: &str) -> impl Iterator<Item = Statement<'_>> {
+    let mut spans = spans(script).peekable();
+    std::iter::from_fn(move || {
+        while spans.next_if(|span| &script[span.clone()] == ";").is_some() {}
+        let start = spans.peek()?.start;
+        let is_trigger = is_trigger(&script[start..]);
+
+        let mut end = start;
+        let mut depth = 0_usize;
+        let mut last_two = ["", ""];
+        for span in spans.by_ref() {
+            let token = &script[span.clone()];
+            // A trigger has semicolons in its body, and the arguments of a module may have some.
+            let has_body_ended = last_two[0] == ";" && last_two[1].eq_ignore_ascii_case("end");
+            match token {
+                ";" if depth == 0 && (!is_trigger || has_body_ended) => break,
+                "(" => depth += 1,
+                ")" => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            last_two = [last_two[1], token];
+            end = span.end;
+        }
+        Some(Statement { sql: &script[start..end], before: &script[..start] })
+    })
+}
+
+fn is_trigger(sql: &str) -> bool {
+    let is_optional = |word: &String| {
+        matches!(word.as_str(), "explain" | "query" | "plan" | "temp" | "temporary")
+    };
+    words(sql).filter(|word| !is_optional(word)).take(2).eq(["create", "trigger"])
+}
 
 /// Splits a statement into lower-case tokens, without comments. Names lose their quotes, and
 /// strings keep them.
+pub(crate) fn words(sql: &str) -> impl Iterator<Item = String> {
+    spans(sql).map(|span| sql[span].trim_matches(['"', '`', '[', ']']).to_ascii_lowercase())
+}
+
 pub(crate) fn tokens(sql: &str) -> Vec<String> {
+    words(sql).collect()
+}
+
+/// Finds the tokens. To SQLite, a byte order mark before a token is white space.
+fn spans(sql: &str) -> impl Iterator<Item = Range<usize>> {
     let is_word = |it: char| it.is_alphanumeric() || it == '_' || !it.is_ascii();
-    let (mut rest, mut all) = (sql.trim_ascii_start(), Vec::new());
-    while let Some(first) = rest.chars().next() {
-        let through = |from: usize, end: &str| {
-            rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len())
-        };
-        let (length, is_comment) = match first {
-            '-' if rest.starts_with("--") => (through(2, "\n"), true),
-            '/' if rest.starts_with("/*") => (through(2, "*/"), true),
-            '\'' | '"' | '`' => (through(1, &rest[..1]), false),
-            '[' => (through(1, "]"), false),
-            _ if is_word(first) => (rest.find(|it| !is_word(it)).unwrap_or(rest.len()), false),
-            _ => (1, false),
-        };
-        if !is_comment {
-            all.push(rest[..length].trim_matches(['"', '`', '[', ']']).to_ascii_lowercase());
+    let mut rest = sql;
+    std::iter::from_fn(move || {
+        loop {
+            rest = rest.trim_start_matches(|it: char| it.is_ascii_whitespace() || it == '\u{feff}');
+            let first = rest.chars().next()?;
+            let through = |from: usize, end: &str| {
+                rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len())
+            };
+            let (length, is_comment) = match first {
+                '-' if rest.starts_with("--") => (through(2, "\n"), true),
+                '/' if rest.starts_with("/*") => (through(2, "*/"), true),
+                '\'' | '"' | '`' => (through(1, &rest[..1]), false),
+                '[' => (through(1, "]"), false),
+                _ if is_word(first) => (rest.find(|it| !is_word(it)).unwrap_or(rest.len()), false),
+                _ => (1, false),
+            };
+
+            let start = sql.len() - rest.len();
+            rest = &rest[length..];
+            if !is_comment {
+                return Some(start..start + length);
+            }
         }
-        rest = rest[length..].trim_ascii_start();
-    }
-    all
+    })
 }
 
 /// Returns the tokens within each pair of parentheses that follows `word`, such as the arguments

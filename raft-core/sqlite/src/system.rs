@@ -5,11 +5,22 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::Path;
 
+use tempfile::TempDir;
+
 /// Opens a file for writing. If `options` create it, only its owner has access.
 pub(crate) fn open_private(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(options, 0o600);
     options.write(true).open(path)
+}
+
+/// Creates a directory beside a file, to which only its owner has access, and which is deleted when
+/// it is dropped.
+pub(crate) fn private_directory_beside(file: &Path) -> io::Result<TempDir> {
+    let mut builder = tempfile::Builder::new();
+    #[cfg(unix)]
+    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
+    builder.prefix(".import-").tempdir_in(std::path::absolute(file)?.with_file_name(""))
 }
 
 /// Takes the rights of others from an existing database. Those of its group stay, for programs that

@@ -170,6 +170,11 @@ impl Engine {
         self.change_lock.versions.claim(version, || self.view.not_reading(version))
     }
 
+    /// Returns the voters that have not reported that they read commands of this version.
+    pub(crate) fn not_reading(&self, version: u32) -> Vec<NodeId> {
+        self.view.not_reading(version)
+    }
+
     /// Returns `true` if the state machine has never been given an entry.
     pub(crate) fn has_no_history(&self) -> bool {
         self.progress.history.is_empty()

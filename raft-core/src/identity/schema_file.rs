@@ -28,7 +28,12 @@ pub(crate) fn read(files: &DataFiles) -> Result<String, StartError> {
 /// are binding whichever release wrote it. A backup may be older than a rename.
 pub(crate) fn parse(text: &str) -> Option<Schema> {
     let schema = Schema::parse(text.as_bytes())?;
-    Some(if text.ends_with(RESTORED) { schema } else { schema.with_binding_names() })
+    Some(if is_restored(text) { schema } else { schema.with_binding_names() })
+}
+
+/// Returns whether the text comes from a backup, so that no build has run here yet.
+pub(crate) fn is_restored(text: &str) -> bool {
+    text.ends_with(RESTORED)
 }
 
 /// Writes the text of a backup.

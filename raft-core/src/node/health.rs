@@ -59,6 +59,17 @@ impl Node {
         &self.running.observer.task_errors
     }
 
+    /// Runs the store's pending migrations and undoes them. Fails with the reason why they must not
+    /// enter the log.
+    #[doc(hidden)]
+    pub async fn rehearse_migrations(&self) -> Result<(), String> {
+        let rehearsed = self.running.machine.run(|machine| machine.rehearse()).await;
+        match rehearsed.map_err(|error| error.to_string())? {
+            Some(obstacle) => Err(obstacle.to_string()),
+            None => Ok(()),
+        }
+    }
+
     /// Returns whether this replica is [fenced](crate::guide::operations#diverged-replicas). Reads,
     /// proposals and subscriptions then fail. Ask before reading the state in any other way.
     #[must_use]

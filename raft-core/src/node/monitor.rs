@@ -93,6 +93,7 @@ pub(crate) fn start(
     tasks.spawn(StatusMonitor::new(first, observer.clone()).run(engine.summary()));
     let disk = DiskWatch {
         files: storage.directory.files.clone(),
+        store: parts.machine.disk.clone(),
         log: Arc::clone(&storage.log),
         marks: disk_at_start::marks(config),
         engine: engine.clone(),

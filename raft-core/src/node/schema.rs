@@ -38,13 +38,20 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause between two such hellos, however many commands are held back.
 const HELLO_PAUSE: Duration = Duration::from_millis(200);
 
-/// Checks the types. Also returns the new text of the file, unless this build has passed before.
-/// Blocks.
+/// What the check has found for a build that has not started here before.
+pub(crate) struct NewBuild {
+    /// The new text of the file.
+    pub(crate) record: String,
+    /// The version of the build that ran here last, if that can still read the whole log.
+    pub(crate) previous_version: Option<u32>,
+}
+
+/// Checks the types. Blocks.
 pub(super) fn check(
     types: Types,
     directory: &DataDir,
     observer: &Observer,
-) -> Result<(Arc<CheckedTypes>, Option<String>), StartError> {
+) -> Result<(Arc<CheckedTypes>, Option<NewBuild>), StartError> {
     let text = schema_file::read(&directory.files)?;
     let recorded = schema_file::parse(&text);
     let own = types.describe(&recorded);
@@ -52,7 +59,7 @@ pub(super) fn check(
     let build = crc32c::crc32c_append(program::checksum(), build.as_bytes());
     let checked = format!("checked {build:08x}");
     let types = CheckedTypes::new(types, own);
-    let mut record = None;
+    let mut new_build = None;
     if !text.lines().any(|line| line == checked) {
         let sound = text.lines().find_map(|line| {
             let (from, to) = line.strip_prefix("sound ")?.split_once("..")?;
@@ -60,7 +67,11 @@ pub(super) fn check(
         });
         let (sound, changes) = (sound.unwrap_or_default(), Comparison::default());
         let stored = Stored { types: &types, directory, recorded, sound, changes };
-        record = Some(stored.check().map_err(with_way_back)? + &checked);
+        let NewBuild { record, previous_version } = stored.check().map_err(with_way_back)?;
+        new_build = Some(NewBuild {
+            record: record + &checked,
+            previous_version: previous_version.filter(|_| !schema_file::is_restored(&text)),
+        });
     }
     report_unchecked(&types.own, observer);
     for flaw in types.types.flaws(true) {
@@ -70,7 +81,7 @@ pub(super) fn check(
              types\" in raft-core's guide)"
         );
     }
-    Ok((Arc::new(types), record))
+    Ok((Arc::new(types), new_build))
 }
 
 fn with_way_back(mut error: StartError) -> StartError {
@@ -132,8 +143,7 @@ struct Stored<'a> {
 }
 
 impl Stored<'_> {
-    /// Returns the text to record.
-    fn check(mut self) -> Result<String, StartError> {
+    fn check(mut self) -> Result<NewBuild, StartError> {
         let disk = self.directory.files.disk();
         // A damaged log is reported when it is opened. One of a test may not be on the disk.
         let log = ReadOnlyLog::open(Arc::clone(disk), &self.directory.log_path()).ok().flatten();
@@ -162,7 +172,10 @@ impl Stored<'_> {
             schema.keep(recorded, newest.max(schema.version()));
         }
         let schema = schema.of_data().with_binding_names();
-        Ok(format!("{schema}sound {}..{}\n", self.sound.start, self.sound.end))
+        Ok(NewBuild {
+            record: format!("{schema}sound {}..{}\n", self.sound.start, self.sound.end),
+            previous_version: self.recorded.map(|it| it.version()).filter(|it| *it >= newest),
+        })
     }
 
     /// Decodes the snapshot if the state was narrowed, or if the log cannot replace it.

@@ -19,6 +19,7 @@ use crate::consensus::apply::other_builds::OwnBuild;
 use crate::consensus::guards::Guards;
 use crate::consensus::lax_tables::LaxTables;
 use crate::consensus::log_clock::LogClock;
+use crate::consensus::rehearsal::Rehearsal;
 use crate::consensus::{Engine, EngineParts};
 use crate::error::StartError;
 use crate::identity::retired::Retirement;
@@ -28,6 +29,7 @@ use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
 use crate::node::environment::Environment;
+use crate::node::leading::migrations::Migrations;
 use crate::node::leading::task::Leading;
 use crate::node::leading::{key_table, new_cluster, old_tables, wake_up};
 use crate::node::own_address::try_own_address;
@@ -53,11 +55,12 @@ use crate::types::changed_reply::{AcceptedChanges, BUILDS_VARIABLE, POSITION_VAR
 use crate::types::membership::MemberRecord;
 use crate::types::start_options::StartOptions;
 use crate::types::status::{Role, Status};
+use crate::types::timers::WakeUp;
 
 /// Starts a node. If a step fails, the earlier ones are undone.
 pub(crate) async fn start(
     config: Config,
-    machine: Box<dyn OnDiskStateMachine>,
+    mut machine: Box<dyn OnDiskStateMachine>,
     services: Routes,
     environment: Environment,
     options: StartOptions,
@@ -86,6 +89,7 @@ pub(crate) async fn start(
     let starting = Starting { config, options, environment, storage, tasks, retirement };
     let members = starting.member_client()?;
 
+    machine.report_to(starting.storage.observer.task_errors.clone());
     let query_types = machine.query_types();
     let owner = Arc::clone(&members.registry);
     let (machine, wake_ups) = Attached::new(machine, move || owner.identity().lineage_id());
@@ -130,13 +134,9 @@ pub(crate) async fn start(
     };
     let running = open(parts, status, sockets, services);
 
-    if has_timers {
-        running.leading.tasks.spawn(wake_up::run(running.leading.clone(), wake_ups));
-    }
     start_founding(&running);
-    if has_timers && running.forward.proposer.has_strict_mode() {
-        let Running { leading, members, lax_tables, .. } = &running;
-        leading.tasks.spawn(old_tables::run(leading.clone(), members.clone(), lax_tables.clone()));
+    if has_timers {
+        start_timers(&running, wake_ups);
     }
     Ok(running)
 }
@@ -239,6 +239,7 @@ impl Starting {
             snapshots: storage.snapshots.clone(),
             replies: typed.map(|typed| storage.reply_store(typed, options.keep_reply_bytes)),
             accepted: options.accept_changed_replies.clone(),
+            rehearsal: self.rehearsal(),
             files: files.clone(),
             build: storage.build(typed),
             keep_log_bytes: options.keep_log_bytes,
@@ -247,6 +248,14 @@ impl Starting {
             clock: Arc::new(LogClock::new(Arc::clone(&environment.clock), saved_gap_ms, floor)),
             guards: Arc::new(Guards::load(config, options, files)),
             observer: storage.observer.clone(),
+        }
+    }
+
+    fn rehearsal(&self) -> Rehearsal {
+        match self.storage.new_build.as_ref().and_then(|build| build.previous_version) {
+            _ if self.options.no_timers => Rehearsal::Skipped,
+            Some(previous_version) => Rehearsal::Required { previous_version },
+            None => Rehearsal::Reported,
         }
     }
 
@@ -275,7 +284,8 @@ impl Starting {
     }
 
     async fn record_types(&self) -> Result<(), StartError> {
-        let Some(text) = self.storage.unrecorded_schema.clone() else { return Ok(()) };
+        let Some(new_build) = &self.storage.new_build else { return Ok(()) };
+        let text = new_build.record.clone();
         let files = self.storage.directory.files.clone();
         let written = spawn_blocking(move || schema_file::write(&files, text.as_bytes())).await;
         written.map_err(|error| StartError::Engine(error.into()))?
@@ -300,6 +310,15 @@ fn start_founding(running: &Running) {
     leading.tasks.spawn(key_table::run(leading.clone(), members.clone()));
     if forward.proposer.has_strict_mode() {
         leading.tasks.spawn(new_cluster::run(leading.clone(), members.clone()));
+    }
+}
+
+/// Starts the tasks with which a leader proposes for the state machine.
+fn start_timers(running: &Running, wake_ups: watch::Receiver<Option<WakeUp>>) {
+    let Running { leading, machine, members, lax_tables, forward, .. } = running;
+    wake_up::start(leading, Migrations::of(machine, members), wake_ups);
+    if forward.proposer.has_strict_mode() {
+        leading.tasks.spawn(old_tables::run(leading.clone(), members.clone(), lax_tables.clone()));
     }
 }
 

@@ -55,8 +55,8 @@ pub(crate) struct NodeStorage {
     pub(crate) program: u32,
     /// Types of a typed service.
     pub(crate) types: Option<Arc<CheckedTypes>>,
-    /// New content for the file that describes them, if it is outdated.
-    pub(crate) unrecorded_schema: Option<String>,
+    /// Present at the first start of a typed service's build.
+    pub(crate) new_build: Option<schema::NewBuild>,
     /// Snapshot directory.
     pub(crate) snapshots: SnapshotDir,
     /// TLS credentials, updated when they are renewed; `None` without TLS.
@@ -90,7 +90,7 @@ impl NodeStorage {
         }
         // Before the first write, so that a refusal changes no file.
         let checked = types.map(|types| schema::check(types, &directory, &observer));
-        let (types, unrecorded_schema) = checked.transpose()?.unzip();
+        let (types, new_build) = checked.transpose()?.unzip();
         let starts = directory.record_start(environment.random.as_ref())?;
         let signing_key = directory.signing_key(environment.random.as_ref())?;
         disk_at_start::check(config, disk, &observer);
@@ -120,7 +120,7 @@ impl NodeStorage {
             lost_vote,
             program: program::checksum(),
             types,
-            unrecorded_schema: unrecorded_schema.flatten(),
+            new_build: new_build.flatten(),
             snapshots,
             credentials: credentials.map(watch::Sender::new),
             observer,

@@ -7,6 +7,8 @@
 //! - rejects commands unless a majority of the voters have enough space. A voter whose disk is full
 //!   stops, and if a majority stopped, the others could not help.
 //!
+//! A store may have its files on another disk. The one that is closer to its mark then decides.
+//!
 //! Commands that free space follow the same rule with a quarter of the water mark.
 //!
 //! A follower with a full disk stops, like every node that cannot write its log, without losing
@@ -48,6 +50,14 @@ impl WaterMarks {
         low.saturating_add(low / 4)
     }
 
+    /// Returns whether the first disk has a smaller multiple of its mark free than the second.
+    pub(crate) fn is_tighter(self, first: Space, second: Space) -> bool {
+        let weighed = |space: Space, other: Space| {
+            u128::from(space.free_bytes) * u128::from(self.low_bytes(other.total_bytes))
+        };
+        weighed(first, second) < weighed(second, first)
+    }
+
     /// Returns the size of the reserve for a start on a full disk, in bytes.
     pub(crate) fn reserve_bytes(self, total_bytes: u64) -> u64 {
         (self.low_bytes(total_bytes) / 4).min(RESERVE_MAX_BYTES)
@@ -64,6 +74,9 @@ pub(crate) struct LowDisk {
     mark_bytes: AtomicU64,
     free_bytes: AtomicU64,
     total_bytes: AtomicU64,
+    /// The mark of the disk that decides. The three figures above are those of the data directory.
+    deciding_mark_bytes: AtomicU64,
+    deciding_free_bytes: AtomicU64,
     measured_low: Notify,
 }
 
@@ -94,13 +107,18 @@ impl LowDisk {
 
     /// Returns whether this disk can take commands that free space.
     pub(crate) fn has_room_to_free(&self) -> bool {
-        self.space().free_bytes >= self.mark_bytes.load(Ordering::Relaxed) / 4
+        self.has_share_of_mark(4)
     }
 
     /// Returns whether this disk can take the openings of sessions. Any caller sends those, so they
     /// end before they have used the room of the commands that free space.
     pub(crate) fn has_room_for_sessions(&self) -> bool {
-        self.space().free_bytes >= self.mark_bytes.load(Ordering::Relaxed) / 2
+        self.has_share_of_mark(2)
+    }
+
+    fn has_share_of_mark(&self, divisor: u64) -> bool {
+        let mark_bytes = self.deciding_mark_bytes.load(Ordering::Relaxed);
+        self.deciding_free_bytes.load(Ordering::Relaxed) >= mark_bytes / divisor
     }
 
     /// Returns whether this many further bytes would not make the disk low. That is assumed of a
@@ -124,16 +142,20 @@ impl LowDisk {
         }
     }
 
-    /// Records the disk space. Returns whether this changes the low-disk state.
-    pub(crate) fn record(&self, space: Space, marks: WaterMarks) -> bool {
-        self.free_bytes.store(space.free_bytes, Ordering::Relaxed);
-        self.total_bytes.store(space.total_bytes, Ordering::Relaxed);
-        self.mark_bytes.store(marks.low_bytes(space.total_bytes), Ordering::Relaxed);
+    /// Records the space of the data directory, and that which decides whether the disk is low.
+    /// Returns whether this changes the low-disk state.
+    pub(crate) fn record(&self, own: Space, deciding: Space, marks: WaterMarks) -> bool {
+        self.free_bytes.store(own.free_bytes, Ordering::Relaxed);
+        self.total_bytes.store(own.total_bytes, Ordering::Relaxed);
+        self.mark_bytes.store(marks.low_bytes(own.total_bytes), Ordering::Relaxed);
+        self.deciding_free_bytes.store(deciding.free_bytes, Ordering::Relaxed);
+        self.deciding_mark_bytes.store(marks.low_bytes(deciding.total_bytes), Ordering::Relaxed);
+
         let enough = match self.is_low() {
-            true => marks.recovered_bytes(space.total_bytes),
-            false => marks.low_bytes(space.total_bytes),
+            true => marks.recovered_bytes(deciding.total_bytes),
+            false => marks.low_bytes(deciding.total_bytes),
         };
-        let low = space.free_bytes < enough;
+        let low = deciding.free_bytes < enough;
         let was_low = self.low.swap(low, Ordering::Relaxed);
         if low {
             self.measured_low.notify_waiters();
@@ -190,7 +212,7 @@ mod tests {
             (125, true, false),
             (100, false, false),
         ] {
-            assert_eq!(disk.record(space(free), marks), changes, "{free}");
+            assert_eq!(disk.record(space(free), space(free), marks), changes, "{free}");
             assert_eq!(disk.is_low(), low, "{free}");
             assert_eq!(disk.space(), space(free));
         }
@@ -200,7 +222,7 @@ mod tests {
     fn without_marks_no_disk_is_low() {
         let disk = LowDisk::default();
         let space = Space { free_bytes: 0, total_bytes: 1_000 };
-        assert!(!disk.record(space, WaterMarks::new(0, 0)) && !disk.is_low());
+        assert!(!disk.record(space, space, WaterMarks::new(0, 0)) && !disk.is_low());
     }
 
     #[test]

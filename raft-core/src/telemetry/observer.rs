@@ -95,7 +95,12 @@ impl Observer {
 
     /// Records the free disk space, and reports when it becomes low or recovers.
     pub(crate) fn record_space(&self, space: Space, marks: WaterMarks) {
-        if !self.low_disk.record(space, marks) {
+        self.record_spaces(space, space, marks);
+    }
+
+    /// Does the same for a node whose store has a disk, of which `space` is the one that decides.
+    pub(crate) fn record_spaces(&self, own: Space, space: Space, marks: WaterMarks) {
+        if !self.low_disk.record(own, space, marks) {
             return;
         }
         let free_bytes = space.free_bytes;

@@ -17,12 +17,18 @@ pub struct WakeUp {
     /// Command whose `apply` handles what is due.
     pub command: Command,
     pub(crate) spacing: Duration,
+    pub(crate) is_migration: bool,
 }
 
 impl WakeUp {
     /// Creates a wake-up. One in the past is proposed at once.
     pub fn new(time_unix_ms: u64, command: impl Into<Command>) -> WakeUp {
-        WakeUp { time_unix_ms, command: command.into(), spacing: Duration::ZERO }
+        WakeUp {
+            time_unix_ms,
+            command: command.into(),
+            spacing: Duration::ZERO,
+            is_migration: false,
+        }
     }
 
     /// Makes the leader also wait this long, in real time, after its election and its last wake-up.
@@ -30,6 +36,13 @@ impl WakeUp {
     #[must_use]
     pub fn at_most_every(self, spacing: Duration) -> WakeUp {
         WakeUp { spacing, ..self }
+    }
+
+    /// Makes the leader wait until all members read the command, and the store has rehearsed it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn migrating(self) -> WakeUp {
+        WakeUp { is_migration: true, ..self }
     }
 }
 

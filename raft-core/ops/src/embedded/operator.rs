@@ -113,7 +113,9 @@ impl Operator {
                 let started = starting.await.map_err(|error| anyhow!(error))?;
                 let node = started.as_ref().clone();
                 trial::applied(&node).await?;
+                let rehearsed = node.rehearse_migrations().await;
                 node.halt().await;
+                rehearsed.map_err(|why| anyhow!("the backup loads, but {why}"))?;
                 Ok(None)
             })
         }));

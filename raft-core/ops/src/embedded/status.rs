@@ -2,18 +2,13 @@
 
 use std::process::ExitCode;
 
-use crate::admin::membership::name;
-use crate::admin::observations::HOLD;
-use crate::admin::overview::{behind, is_ready, problems, role, voters};
-use crate::cli::output::{self, check_line, line, member_as_json, readiness_code, voters_as_json};
-use crate::program::Program;
 use serde_json::json;
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus};
 
 use crate::admin::membership::name;
 use crate::admin::observations::HOLD;
 use crate::admin::overview::{behind, is_ready, problems, role, voters};
-use crate::cli::output::{self, check_line, line, member_as_json, quorum_as_json, readiness_code};
+use crate::cli::output::{self, check_line, line, member_as_json, readiness_code, voters_as_json};
 use crate::embedded::replica::readiness;
 use crate::program::Program;
 

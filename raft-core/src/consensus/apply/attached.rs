@@ -13,8 +13,9 @@ use crate::identity::cluster_line::NO_CLUSTER;
 use crate::runtime::applying::applying;
 use crate::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader,
-    SnapshotWriter,
+    SnapshotWriter, StoreDisk,
 };
+use crate::types::obstacle::Obstacle;
 use crate::types::timers::WakeUp;
 use crate::types::typed_support::{FreesSpace, TypedSupport};
 
@@ -163,6 +164,14 @@ where
 
     fn frees_space(&self) -> Option<FreesSpace> {
         self.machine.frees_space()
+    }
+
+    fn disk(&self) -> Option<StoreDisk> {
+        self.machine.disk()
+    }
+
+    fn rehearse(&mut self) -> Option<Obstacle> {
+        self.machine.rehearse()
     }
 
     fn is_volatile(&self) -> bool {

@@ -20,7 +20,7 @@ use crate::consensus::apply::preload::Preload;
 use crate::runtime::applying::{catching, install_panic_hook};
 use crate::runtime::blocking::{is_simulated, spawn_blocking};
 use crate::runtime::fatal_error::FatalError;
-use crate::state_machine::{KeyValue, MachineError, OnDiskStateMachine, SnapshotWriter};
+use crate::state_machine::{KeyValue, MachineError, OnDiskStateMachine, SnapshotWriter, StoreDisk};
 use crate::types::typed_support::{FreesSpace, TypedSupport};
 
 /// Maximum number of queued jobs. openraft submits one at a time, in addition to a possible
@@ -30,6 +30,10 @@ const JOBS: usize = 4;
 /// Number of entries applied inline after which other tasks get a turn. A backlog would otherwise
 /// be applied without a break.
 const INLINE_ENTRIES: usize = 256;
+
+/// Size of the thread's stack, of which only the part in use takes memory. A caller's value can
+/// make a store recurse: SQLite does so for each of up to 25,000 wildcards in a `LIKE` pattern.
+const STACK_BYTES: usize = 16 << 20;
 
 type Job = Box<dyn FnOnce(&mut Slot) + Send>;
 
@@ -85,6 +89,7 @@ impl Machine {
         install_panic_hook();
         let typed = machine.typed_support();
         let frees_space = machine.frees_space();
+        let disk = machine.disk();
         let (jobs, mut waiting) = mpsc::channel::<Job>(JOBS);
         let halted = Arc::new(AtomicBool::new(false));
         let slot = Arc::new(Mutex::new(Slot::Some(Box::new(machine))));

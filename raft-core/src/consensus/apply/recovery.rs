@@ -224,6 +224,12 @@ pub fn applied_in(records: &[(Vec<u8>, Vec<u8>)]) -> Position {
     applied.map(position).unwrap_or_default()
 }
 
+/// Returns the highest version of the commands that a state with these records has been given.
+#[must_use]
+pub fn version_in(records: &[(Vec<u8>, Vec<u8>)]) -> u32 {
+    EngineRecords::read(records).map_or(0, |records| records.version)
+}
+
 /// Returns the reason why consensus did not start. `cause` is the fatal error recorded by its
 /// parts, if any.
 pub(crate) fn not_started(error: &dyn std::error::Error, cause: Option<Cause>) -> StartError {

@@ -211,7 +211,7 @@ mod tests {
         for (free_mib, snapshots) in [(1636, 4), (1635, 40), (0, 40)] {
             let disk = LowDisk::default();
             let space = Space { free_bytes: free_mib * MIB, total_bytes: 10_000 * MIB };
-            disk.record(space, WaterMarks::new(100 * MIB, 5));
+            disk.record(space, space, WaterMarks::new(100 * MIB, 5));
             assert_eq!(count(&Config::default(), 1024 * MIB, disk).0, snapshots, "{free_mib}");
         }
     }

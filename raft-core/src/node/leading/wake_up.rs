@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use raft_core_wire::error::ProposeError;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::consensus::Engine;
 use crate::node::leading::lead::Lead;
+use crate::node::leading::migrations::{Hindrance, Migrations};
 use crate::node::leading::task::{Leading, PATIENCE};
 use crate::types::blocked_timers::{Blockage, BlockedTimers};
 use crate::types::timers::WakeUp;
@@ -36,32 +36,38 @@ impl Drop for Report<'_> {
 
 type WakeUps = watch::Receiver<Option<WakeUp>>;
 
-/// Runs until the node stops.
-pub(crate) async fn run(leading: Leading, mut wake_ups: WakeUps) {
+/// Starts the tasks, which run until the node stops.
+pub(crate) fn start(leading: &Leading, migrations: Migrations, wake_ups: WakeUps) {
+    leading.tasks.spawn(migrations.clone().follow(leading.clone(), wake_ups.clone()));
+    leading.tasks.spawn(run(leading.clone(), migrations, wake_ups));
+}
+
+async fn run(leading: Leading, migrations: Migrations, mut wake_ups: WakeUps) {
     // A state machine without timers costs no read after an election.
     if wake_ups.wait_for(Option::is_some).await.is_ok() {
-        leading.run_each_time(Box::new(move |lead| Box::pin(wake(lead, wake_ups.clone())))).await;
+        let run = move |lead| Box::pin(wake(lead, migrations.clone(), wake_ups.clone())) as _;
+        leading.run_each_time(Box::new(run)).await;
     }
 }
 
-async fn wake(lead: Lead, mut wake_ups: WakeUps) {
+async fn wake(lead: Lead, mut migrations: Migrations, mut wake_ups: WakeUps) {
     let engine = &lead.forward.engine;
     let report = Report(&engine.observer().blocked_timers);
     let (mut pause, mut is_first) = (PAUSE_MIN, true);
     while let Some(due) = due(engine, &mut wake_ups, std::mem::take(&mut is_first)).await {
-        let outcome = lead.propose(due.command.clone(), PATIENCE).await;
+        let outcome = propose(&lead, &mut migrations, &due).await;
         sleep(PAUSE_MIN).await;
         let is_other = |next: &Option<WakeUp>| next.as_ref() != Some(&due);
-        let why = match &outcome {
-            Ok(_) if is_other(&wake_ups.borrow()) => {
+        let Hindrance { why, outdated, pause: least_pause } = match outcome {
+            Ok(()) if is_other(&wake_ups.borrow()) => {
                 report.0.set(None);
                 pause = PAUSE_MIN;
                 continue;
             }
-            Ok(_) => "`apply` must remove or move the timers that are due".to_owned(),
-            Err(error) => error.to_string(),
+            Ok(()) => Hindrance::new("`apply` must remove or move the timers that are due"),
+            Err(hindrance) => hindrance,
         };
-        if pause < PAUSE_MAX && pause * 2 >= PAUSE_MAX {
+        if !due.is_migration && pause < PAUSE_MAX && pause * 2 >= PAUSE_MAX {
             tracing::warn!(
                 time_unix_ms = due.time_unix_ms,
                 why,
@@ -71,19 +77,23 @@ async fn wake(lead: Lead, mut wake_ups: WakeUps) {
             );
         }
         if pause >= PAUSE_REPORTED {
-            let outdated = match outcome {
-                Err(ProposeError::VersionNotReadable { by, .. }) => by,
-                _ => Vec::new(),
-            };
             report.0.set(Some(BlockedTimers { due_unix_ms: due.time_unix_ms, why, outdated }));
         }
         pause = PAUSE_MAX.min(pause * 2);
-        let _ = timeout(pause, wake_ups.wait_for(is_other)).await;
+        let _ = timeout(pause.max(least_pause), wake_ups.wait_for(is_other)).await;
         // A command may have removed the timer.
         if is_other(&wake_ups.borrow()) {
             report.0.set(None);
         }
     }
+}
+
+async fn propose(lead: &Lead, migrations: &mut Migrations, due: &WakeUp) -> Result<(), Hindrance> {
+    if due.is_migration {
+        migrations.admit(lead, due.command.version).await?;
+    }
+    lead.propose(due.command.clone(), PATIENCE).await?;
+    Ok(())
 }
 
 /// Waits until a wake-up is due; `None` once the state machine has ended.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use raft_core_base::disk::{Disk as _, RealDisk, Space};
 use raft_core_base::log::LogStore;
 use raft_core_base::metrics::histogram::Distribution;
 use raft_core_wire::member::NodeId;
@@ -22,10 +23,15 @@ use crate::storage::reserve;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
 use crate::types::status::{Role, Status};
+use crate::types::store_disk::StoreDisk;
 
 /// Interval between checks of the free space. No disk is fast enough to write the gigabyte of the
 /// low-disk mark in this time.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Two measurements are of one disk if the sizes are equal, and the free space differs by no more
+/// than can be written between them.
+const SAME_DISK_BYTES: u64 = 1 << 20;
 
 /// Consecutive checks that must find the disk low before leadership is transferred. If all disks
 /// run full at the same time, the other members need this time to report it.
@@ -58,6 +64,8 @@ struct DirectoryGone(PathBuf);
 pub(crate) struct DiskWatch {
     /// Files of the data directory.
     pub(crate) files: DataFiles,
+    /// Disk of the state machine's files, if it has named one.
+    pub(crate) store: Option<StoreDisk>,
     /// Log, whose last committed position and vote are recorded in a separate file.
     pub(crate) log: Arc<dyn LogStore>,
     /// Low-disk marks.
@@ -158,7 +166,7 @@ impl DiskWatch {
                          will retry, check the free disk space if this repeats"
                     );
                 }
-                self.observer.record_space(space, marks);
+                self.record(space).await;
             }
             // Open files still accept writes, but the data could never be found again.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -172,6 +180,31 @@ impl DiskWatch {
                 )
             }
             Err(_) => {}
+        }
+    }
+
+    /// Measures the store's disk too, and records both.
+    async fn record(&self, own: Space) {
+        let Some(store) = &self.store else { return self.observer.record_space(own, self.marks) };
+        let directory = store.directory().to_owned();
+        // The store itself reports a directory that it cannot use.
+        let Ok(space) = blocking(move || RealDisk.space(&directory)).await else {
+            return self.observer.record_space(own, self.marks);
+        };
+
+        let counted = Space { free_bytes: store.record(space.free_bytes), ..space };
+        let is_same_disk = space.total_bytes == own.total_bytes
+            && space.free_bytes.abs_diff(own.free_bytes) <= SAME_DISK_BYTES;
+        let is_deciding = is_same_disk || self.marks.is_tighter(counted, own);
+        self.observer.record_spaces(own, if is_deciding { counted } else { own }, self.marks);
+
+        let errors = &self.observer.task_errors;
+        if is_deciding && !is_same_disk && self.observer.low_disk.is_low() {
+            let directory = store.directory().display();
+            let why = format!("the disk of {directory} is low; enlarge it, or delete data");
+            errors.fail("store-disk", why);
+        } else {
+            errors.clear("store-disk");
         }
     }
 

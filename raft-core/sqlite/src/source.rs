@@ -1,0 +1,219 @@
+//! Checks a plain database before its import.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use rusqlite::{Connection, ErrorCode};
+
+use crate::error::{Error, deterministic_code};
+use crate::file::File;
+use crate::image;
+use crate::inspection::{self, complaint};
+use crate::machine::SqliteMachine;
+use crate::schema::{self, Object, quote};
+use crate::state::Migrated;
+use crate::writer::Writer;
+
+/// What a migration can create: tables with their columns, indexes, views and triggers.
+const NAMES: &str = "SELECT lower(type || ' ' || name) FROM sqlite_schema
+        WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB '_raft*'
+        AND name NOT GLOB 'raft_keeps_rowids *'
+        AND name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow')
+    UNION SELECT lower('column ' || t.name || '.' || c.name)
+        FROM pragma_table_list t, pragma_table_xinfo(t.name) c
+        WHERE t.type = 'table' AND t.name NOT GLOB 'sqlite_*' AND t.name NOT GLOB '_raft*'";
+
+/// Opens the database in a transaction, and makes sure that its schema can be read.
+pub(crate) fn open(file: &File) -> Result<Connection, Error> {
+    let open = || {
+        let view = file.view()?;
+        let all = "SELECT CAST(name AS BLOB), CAST(ifnull(sql, '') AS BLOB) FROM sqlite_schema";
+        let objects: Vec<(Vec<u8>, Vec<u8>)> = schema::rows(&view, all, [])?;
+        Ok::<_, rusqlite::Error>((view, objects))
+    };
+    let (view, objects) = open().map_err(|error| match error.sqlite_error_code() {
+        Some(ErrorCode::CannotOpen | ErrorCode::ReadOnly) if file.path.is_file() => {
+            Error::File(format!(
+                "{error}. SQLite may have to write to its WAL or journal first. Copy the file with \
+                 its -wal or -journal file to a writable directory, open the copy once with \
+                 `sqlite3 COPY .tables`, and import that"
+            ))
+        }
+        _ => error.into(),
+    })?;
+
+    if schema::texts(&view, "PRAGMA encoding", [])? != ["UTF-8"] {
+        refuse(&["its text is in UTF-16, which sorts differently; convert it with \
+                  `sqlite3 OLD .dump | sqlite3 NEW`"
+            .into()])?;
+    }
+    let unreadable = objects.iter().filter(|(_, sql)| str::from_utf8(sql).is_err());
+    refuse(&Vec::from_iter(unreadable.map(|(name, _)| {
+        format!("{}: its definition is not in UTF-8", String::from_utf8_lossy(name))
+    })))?;
+    if schema::objects(&view)?.is_empty() {
+        return Err(Error::File("nothing was imported, because it has no tables".into()));
+    }
+    Ok(view)
+}
+
+/// Fails unless a node can load the database, keeps all its values, and can run the remaining
+/// migrations on it. `room` is a directory for a copy.
+pub(crate) fn check<M: SqliteMachine>(
+    view: &mut Connection,
+    migrated: Migrated,
+    room: &Path,
+) -> Result<(), Error> {
+    let empty = File::new::<M>(&room.join("empty.db"))?;
+    let mut problems = inspection::problems(view)?;
+    problems.extend(inspection::too_wide(view)?);
+    problems.extend(missing_parts(view, &empty.scratch()?)?);
+    refuse(&problems)?;
+    check_number(view, &empty, &M::MIGRATIONS[..migrated.number as usize])?;
+
+    // The rest reads the whole file.
+    view.execute_batch("PRAGMA ignore_check_constraints = ON")?;
+    let mut damage = schema::texts(view, "PRAGMA quick_check", [])?;
+    damage.retain(|it| it != "ok");
+    refuse(&damage)?;
+
+    let file = File::new::<M>(&room.join("copy.db"))?;
+    let mut copy = Writer::open(&file)?;
+    match image::stream(view, migrated, |image| copy.replace(&file, Some(image), &[])) {
+        Err(Error::Sqlite(error)) if deterministic_code(&error).is_some() => {
+            refuse(&[format!("no node could load it, so an index may be damaged: {error}")])?;
+        }
+        loaded => loaded?,
+    }
+    refuse(&changed_values(view, &copy.db)?)?;
+
+    match copy.rehearse(M::MIGRATIONS, |_| Ok(())) {
+        Some(failure) => Err(Error::File(format!(
+            "nothing was imported, because {failure}. Check that the database has had {} \
+             migrations, or correct its data in a copy",
+            migrated.number
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn refuse(problems: &[String]) -> Result<(), Error> {
+    if problems.is_empty() {
+        return Ok(());
+    }
+    let all = problems.join("\n- ");
+    Err(Error::File(format!("nothing was imported. Change these in a copy first:\n- {all}")))
+}
+
+/// Runs the migrations that the database is said to have had on an empty one, and compares the two.
+fn check_number(view: &Connection, empty: &File, had: &[&str]) -> Result<(), Error> {
+    let mut last = BTreeSet::new();
+    let mut ever = BTreeSet::new();
+    let failure = Writer::open(empty)?.rehearse(had, |db| {
+        last = BTreeSet::from_iter(schema::texts(db, NAMES, [])?);
+        ever.extend(last.iter().cloned());
+        Ok(())
+    });
+    // They cannot run if the first is empty, and stands for the schema of that time.
+    if failure.is_some() {
+        return Ok(());
+    }
+
+    let found = BTreeSet::from_iter(schema::texts(view, NAMES, [])?);
+    let lacking = last.difference(&found).map(|name| format!("it lacks the {name}"));
+    let dropped = ever.difference(&last).filter(|name| found.contains(*name));
+    let wrong = Vec::from_iter(lacking.chain(dropped.map(|it| format!("it still has the {it}"))));
+    if wrong.is_empty() {
+        return Ok(());
+    }
+    Err(Error::File(format!(
+        "nothing was imported, because the database has not had {} migrations:\n- {}",
+        had.len(),
+        wrong.join("\n- ")
+    )))
+}
+
+/// Names the first column of each table whose values the copy has not kept. An image leaves out the
+/// generated columns, which another version of SQLite may have computed.
+fn changed_values(source: &Connection, copy: &Connection) -> rusqlite::Result<Vec<String>> {
+    let mut all = Vec::new();
+    for Object { name, .. } in schema::objects(source)?.iter().filter(|it| it.kind == "table") {
+        let order = schema::table(source, name)?.key.order().unwrap_or_default();
+        let select = format!("SELECT * FROM {} {order}", quote(name));
+        if let Some(column) = first_difference(source, copy, &select)? {
+            all.push(format!(
+                "{name}: a node would compute other values for the column {column}; make it an \
+                 ordinary column, or update its rows with SQLite {}",
+                rusqlite::version()
+            ));
+        }
+    }
+    Ok(all)
+}
+
+fn first_difference(
+    source: &Connection,
+    copy: &Connection,
+    select: &str,
+) -> rusqlite::Result<Option<String>> {
+    let mut old = source.prepare(select)?;
+    let mut new = copy.prepare(select)?;
+    let columns = old.column_count();
+
+    let mut old = old.query([])?;
+    let mut new = new.query([])?;
+    while let Some((old, new)) = old.next()?.zip(new.next()?) {
+        for nth in 0..columns {
+            if old.get_ref(nth)? != new.get_ref(nth)? {
+                return Ok(Some(old.as_ref().column_name(nth)?.to_owned()));
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// Builds the schema in an empty database, and names the objects that a node could not create or
+/// write to, such as those that need a function which the service does not add.
+fn missing_parts(view: &Connection, scratch: &Connection) -> rusqlite::Result<Vec<String>> {
+    let mut objects = schema::objects(view)?;
+    // These create the tables behind them.
+    objects.sort_by_key(|it| it.kind != "virtual");
+
+    let (mut found, mut tables, mut excused) = (Vec::new(), Vec::new(), Vec::new());
+    for Object { kind, name, sql } in objects {
+        if schema::has_table(scratch, &name)? && kind == "table" {
+            continue;
+        }
+        match complaint(scratch.execute_batch(&sql).map(|()| None))? {
+            // FTS4 may take its columns from a table that does not exist here yet.
+            Some(why) if kind == "virtual" && why.starts_with("no such table") => {
+                excused.push(format!("no such table: main.{name}").to_ascii_lowercase());
+            }
+            Some(why) => found.push((name, why)),
+            None if kind == "table" => tables.push(name),
+            _ => {}
+        }
+    }
+
+    // SQLite looks at defaults, triggers and foreign keys only when it compiles a write.
+    let is_excused = |why: &str| excused.iter().any(|it| why.to_ascii_lowercase().ends_with(it));
+    for table in tables {
+        let (name, columns) = (quote(&table), schema::table(scratch, &table)?.stored.join(","));
+        let writes = [
+            format!("INSERT INTO {name} DEFAULT VALUES"),
+            format!("UPDATE {name} SET ({columns}) = ({columns})"),
+            format!("DELETE FROM {name}"),
+        ];
+        let errors = writes.iter().filter_map(|sql| scratch.prepare(sql).err());
+        let missing = errors.map(|it| it.to_string()).find(|it| !is_excused(it));
+        found.extend(missing.map(|why| (table, why)));
+    }
+
+    let describe = |(name, why): (String, String)| {
+        let parts = [" function", " collation", " module", " tokenizer"];
+        let can_be_added = parts.iter().any(|it| why.contains(it));
+        let advice = if can_be_added { " (add it in `SqliteMachine::connect`)" } else { "" };
+        format!("{name}: {why}{advice}")
+    };
+    Ok(found.into_iter().map(describe).collect())
+}

@@ -1,0 +1,226 @@
+//! The thread that runs checkpoints, keeps the WAL bounded, and shrinks it when the node is idle.
+//!
+//! Checkpoints run beside the commands. But under a steady load none of them ends at a moment when
+//! SQLite could begin the WAL anew. So above a limit, the thread holds back new reads, waits for
+//! the open ones, and then takes the writer's connection for a checkpoint of the remainder.
+//! Commands wait only for that last step.
+//!
+//! A long read defeats an attempt. The next one comes at twice the size, with twice the patience.
+//! The WAL is thus bounded for reads of any finite length, and a single endless one costs little.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::mpsc::{self, RecvTimeoutError, TryRecvError};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use rusqlite::{Connection, ErrorCode, Result};
+use tokio::sync::watch;
+
+use crate::error::Error;
+use crate::file::File;
+use crate::progress::Progress;
+use crate::shared::Shared;
+use crate::state::State;
+use crate::{checkpoint, schema};
+
+/// Name of the task in `status` and in the metrics.
+const TASK: &str = "sqlite-wal";
+
+/// Time between two looks at the WAL.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// Time between two counts of the free pages, and two attempts to shrink an idle node's WAL.
+const SLOW_PAUSE: Duration = Duration::from_secs(1);
+
+/// Time without a command after which a node is idle.
+const IDLE: Duration = Duration::from_secs(2);
+
+/// Size above which the WAL is begun anew. Each time, commands wait for two syncs.
+const LIMIT_BYTES: u64 = 48 << 20;
+
+/// On a small or nearly full disk, the limit is this part of the free space, but at least 1 MiB.
+const DISK_SHARE: u64 = 8;
+
+/// Size that the WAL of an idle node may keep. It is a little more than one checkpoint's pages.
+const IDLE_BYTES: u64 = 5 << 20;
+
+/// Longest wait for this node's reads in a first attempt, and for those of other programs in each.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// Number of failed attempts in a row from which the operator is told.
+const REPORTED_FAILURES: u32 = 2;
+
+/// Ends the thread when it is dropped.
+pub(crate) struct Upkeep {
+    running: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
+}
+
+struct Keeper {
+    shared: Arc<Shared>,
+    db: Connection,
+    wal: PathBuf,
+    progress: watch::Receiver<Progress>,
+    stop: mpsc::Receiver<()>,
+    /// The state at the last look.
+    seen: State,
+    commanded_at: Instant,
+    slow_look_at: Instant,
+    /// Number of attempts that have failed in a row, and the size of the WAL at the last.
+    failures: u32,
+    failed_bytes: u64,
+}
+
+impl Upkeep {
+    pub(crate) fn start(
+        file: &File,
+        shared: &Arc<Shared>,
+        progress: watch::Receiver<Progress>,
+    ) -> Result<Upkeep, Error> {
+        // SQLite puts the WAL beside the target of a link.
+        let mut wal = file.path.canonicalize().map_err(Error::io)?;
+        wal.as_mut_os_string().push("-wal");
+        let (running, stop) = mpsc::channel();
+        let keeper = Keeper {
+            shared: Arc::clone(shared),
+            db: file.reader()?,
+            wal,
+            progress,
+            stop,
+            seen: State::default(),
+            commanded_at: Instant::now(),
+            slow_look_at: Instant::now(),
+            failures: 0,
+            failed_bytes: 0,
+        };
+
+        let builder = thread::Builder::new().name("raft-checkpoint".into());
+        let thread = builder.spawn(|| keeper.run()).map_err(Error::io)?;
+        Ok(Upkeep { running: Some((running, thread)) })
+    }
+}
+
+impl Drop for Upkeep {
+    fn drop(&mut self) {
+        if let Some((running, thread)) = self.running.take() {
+            drop(running);
+            let _ = thread.join();
+        }
+    }
+}
+
+impl Keeper {
+    fn run(mut self) {
+        while self.stop.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) {
+            let Err(error) = self.look() else { continue };
+            let why = format!("a checkpoint has failed: {error}");
+            self.report(&why);
+
+            // After a failed sync, the system may have dropped pages that it still shows.
+            let code = error.sqlite_error_code();
+            if matches!(code, Some(ErrorCode::SystemIoFailure | ErrorCode::DatabaseCorrupt)) {
+                return drop(self.shared.fault.set(why));
+            }
+        }
+    }
+
+    fn look(&mut self) -> Result<()> {
+        let state = self.progress.borrow().state;
+        if state.position != self.seen.position {
+            self.commanded_at = Instant::now();
+        }
+        if state.commits > self.seen.commits {
+            self.seen = state;
+            checkpoint::run_beside_writes(&self.db)?;
+            self.bound()?;
+        }
+
+        if self.slow_look_at.elapsed() >= SLOW_PAUSE {
+            self.slow_look_at = Instant::now();
+            let free =
+                "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size";
+            self.shared.disk.set_reusable_bytes(schema::number(&self.db, free)?.cast_unsigned());
+            if self.commanded_at.elapsed() >= IDLE {
+                self.shrink()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn bound(&mut self) -> Result<()> {
+        let (bytes, limit) = self.size_and_limit();
+        if bytes <= limit {
+            self.recover();
+            return Ok(());
+        }
+        if bytes < self.failed_bytes * 2 || self.shared.gate.has_snapshot() {
+            return Ok(());
+        }
+
+        if self.restart(limit)? {
+            self.recover();
+            return Ok(());
+        }
+        self.failures += 1;
+        self.failed_bytes = bytes;
+        if self.failures >= REPORTED_FAILURES {
+            self.report(&format!(
+                "{} has grown to {} MiB, because a read stays open; end that read, which may be \
+                 one of another program",
+                self.wal.display(),
+                bytes >> 20
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns whether the next commit begins the WAL anew.
+    fn restart(&mut self, limit: u64) -> Result<bool> {
+        let patience = PATIENCE.saturating_mul(2_u32.saturating_pow(self.failures));
+        let Some(closed) = self.shared.gate.close(patience) else { return Ok(false) };
+        if !closed.drain(PAUSE, || self.stop.try_recv() == Err(TryRecvError::Empty)) {
+            return Ok(false);
+        }
+
+        // What the reads have kept in the WAL is copied before commands have to wait.
+        checkpoint::run_beside_writes(&self.db)?;
+        let writer = self.shared.writer();
+        // The file keeps its size until the next commit, so the next look must wait for that.
+        self.seen.commits = writer.state.commits;
+        checkpoint::restart(&writer.db, limit, PATIENCE)
+    }
+
+    /// Reads that begin once all is copied do not use the WAL, so no read has to wait for this.
+    fn shrink(&mut self) -> Result<()> {
+        let (bytes, limit) = self.size_and_limit();
+        if bytes > limit.min(IDLE_BYTES) {
+            checkpoint::run_beside_writes(&self.db)?;
+            if checkpoint::truncate(&self.shared.writer().db)? {
+                self.recover();
+            }
+        }
+        Ok(())
+    }
+
+    fn size_and_limit(&self) -> (u64, u64) {
+        let bytes = fs::metadata(&self.wal).map_or(0, |it| it.len());
+        let room = self.shared.disk.free_bytes().saturating_add(bytes);
+        (bytes, (room / DISK_SHARE).clamp(1 << 20, LIMIT_BYTES))
+    }
+
+    fn recover(&mut self) {
+        self.failures = 0;
+        self.failed_bytes = 0;
+        self.shared.report(TASK, None);
+    }
+
+    fn report(&self, why: &str) {
+        if self.shared.report(TASK, Some(why)) {
+            tracing::warn!(
+                why,
+                "the WAL of the database cannot be reused; check the cause in `why`"
+            );
+        }
+    }
+}

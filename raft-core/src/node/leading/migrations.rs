@@ -1,0 +1,140 @@
+//! Keeps a migration out of the log until it can succeed. Once it is there, the previous build no
+//! longer starts, whether the migration has succeeded or not.
+
+use std::time::Duration;
+
+use raft_core_wire::error::ProposeError;
+use raft_core_wire::member::NodeId;
+use raft_core_wire::rpc::propose::deadline;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+use crate::consensus::apply::machine::Machine;
+use crate::membership::client::MemberClient;
+use crate::node::leading::lead::Lead;
+use crate::node::leading::releases;
+use crate::node::leading::task::{Leading, PATIENCE};
+use crate::types::obstacle::MIGRATION_TASK;
+use crate::types::read_level::ReadLevel;
+use crate::types::timers::WakeUp;
+
+/// Time for which a migration is pending before a member looks for the cause by itself.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// Commands wait during a rehearsal, so a failed one is followed by a pause of this many times its
+/// duration.
+const PAUSE_FACTOR: u32 = 10;
+
+/// Time for which the members' releases count as known, so that a series of migrations does not
+/// wait for an absent member each time.
+const RELEASES_KEPT: Duration = Duration::from_secs(5);
+
+/// Why the leader has not proposed a wake-up, or not with success.
+pub(super) struct Hindrance {
+    pub(super) why: String,
+    /// The members that cannot read the command, if that is the reason.
+    pub(super) outdated: Vec<NodeId>,
+    /// Shortest time until the next attempt.
+    pub(super) pause: Duration,
+}
+
+impl Hindrance {
+    pub(super) fn new(why: impl ToString) -> Hindrance {
+        Hindrance { why: why.to_string(), outdated: Vec::new(), pause: Duration::ZERO }
+    }
+}
+
+impl From<ProposeError> for Hindrance {
+    fn from(error: ProposeError) -> Hindrance {
+        let hindrance = Hindrance::new(&error);
+        match error {
+            ProposeError::VersionNotReadable { by, .. } => Hindrance { outdated: by, ..hindrance },
+            _ => hindrance,
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Migrations {
+    machine: Machine,
+    members: MemberClient,
+    /// When all members were last found to run a release that reads migrations.
+    released_at: Option<Instant>,
+}
+
+impl Migrations {
+    pub(crate) fn of(machine: &Machine, members: &MemberClient) -> Migrations {
+        Migrations { machine: machine.clone(), members: members.clone(), released_at: None }
+    }
+
+    /// Fails unless the leader may propose the migration of this version now.
+    pub(super) async fn admit(&mut self, lead: &Lead, version: u32) -> Result<(), Hindrance> {
+        let by = lead.forward.engine.not_reading(version);
+        if !by.is_empty() {
+            return Err(ProposeError::VersionNotReadable { version, by }.into());
+        }
+
+        if self.released_at.is_none_or(|at| at.elapsed() > RELEASES_KEPT) {
+            let mut outdated = releases::outdated(lead, &self.members).await;
+            // A new cluster needs only a majority to create its tables.
+            outdated
+                .retain(|id| version > 1 || self.members.registry.reported_release(*id).is_some());
+            if !outdated.is_empty() {
+                let why = format!(
+                    "the members {outdated:?} are not known to run raft-core 0.2.0 or later; \
+                     start, upgrade or remove them"
+                );
+                return Err(Hindrance { outdated, ..Hindrance::new(why) });
+            }
+            self.released_at = Some(Instant::now());
+        }
+
+        // This comes last, so that few commands can change the data before the proposal.
+        self.rehearse().await
+    }
+
+    /// Lets a member find out why a migration stays pending, and when its failure is mended. Its
+    /// store reports that to the member's callers and operators. Runs until the node stops.
+    pub(super) async fn follow(
+        self,
+        leading: Leading,
+        mut wake_ups: watch::Receiver<Option<WakeUp>>,
+    ) {
+        let engine = &leading.forward.engine;
+        let mut passed = None;
+        while let Ok(Some(version)) = wake_ups
+            .wait_for(|it| pending(it.as_ref()).is_some())
+            .await
+            .map(|it| pending(it.as_ref()))
+        {
+            sleep(PAUSE).await;
+            let is_failing = engine.observer().task_errors.is_failing(MIGRATION_TASK);
+            let is_overdue = passed != Some(version) && engine.not_reading(version).is_empty();
+            if !is_failing && !is_overdue {
+                continue;
+            }
+
+            // A member that is catching up may be about to receive the migration.
+            let read = leading.reads.read(ReadLevel::Linearizable, deadline(PATIENCE)).await;
+            if read.is_err() || pending(wake_ups.borrow().as_ref()) != Some(version) {
+                continue;
+            }
+            match self.rehearse().await {
+                Ok(()) => passed = Some(version),
+                Err(hindrance) => sleep(hindrance.pause).await,
+            }
+        }
+    }
+
+    async fn rehearse(&self) -> Result<(), Hindrance> {
+        let began = Instant::now();
+        let rehearsed = self.machine.run(|machine| machine.rehearse()).await;
+        let Some(obstacle) = rehearsed.map_err(Hindrance::new)? else { return Ok(()) };
+        Err(Hindrance { pause: began.elapsed() * PAUSE_FACTOR, ..Hindrance::new(obstacle) })
+    }
+}
+
+/// Returns the version of the migration that a wake-up proposes.
+fn pending(wake_up: Option<&WakeUp>) -> Option<u32> {
+    wake_up.filter(|it| it.is_migration).map(|it| it.command.version)
+}
