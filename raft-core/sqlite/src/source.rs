@@ -42,12 +42,8 @@ pub(crate) fn open(file: &File) -> Result<Connection, Error> {
         _ => error.into(),
     })?;
 
-    if schema::texts(&view, "PRAGMA encoding", [])? != ["UTF-8"] {
-        refuse(&["its text is in UTF-16, which sorts differently; convert it with \
-                  `sqlite3 OLD .dump | sqlite3 NEW`"
-            .into()])?;
-    }
-    let unreadable = objects.iter().filter(|(_, sql)| str::from_utf8(sql).is_err());
+    let is_utf8 = is_utf8(&view)?;
+    let unreadable = objects.iter().filter(|(_, sql)| is_utf8 && str::from_utf8(sql).is_err());
     refuse(&Vec::from_iter(unreadable.map(|(name, _)| {
         format!("{}: its definition is not in UTF-8", String::from_utf8_lossy(name))
     })))?;
@@ -68,6 +64,10 @@ pub(crate) fn check<M: SqliteMachine>(
     let mut problems = inspection::problems(view)?;
     problems.extend(inspection::too_wide(view)?);
     problems.extend(missing_parts(view, &empty.scratch()?)?);
+    if !is_utf8(view)? {
+        let convert = "convert it with `sqlite3 OLD .dump | sqlite3 NEW`";
+        problems.push(format!("its text is in UTF-16, which sorts differently; {convert}"));
+    }
     refuse(&problems)?;
     check_number(view, &empty, &M::MIGRATIONS[..migrated.number as usize])?;
 
@@ -95,6 +95,10 @@ pub(crate) fn check<M: SqliteMachine>(
         ))),
         None => Ok(()),
     }
+}
+
+fn is_utf8(view: &Connection) -> rusqlite::Result<bool> {
+    Ok(schema::texts(view, "PRAGMA encoding", [])? == ["UTF-8"])
 }
 
 fn refuse(problems: &[String]) -> Result<(), Error> {
