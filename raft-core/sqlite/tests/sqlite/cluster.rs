@@ -1,119 +1,21 @@
 //! Nodes on real sockets: readiness, reads, rejections and upgrades.
 
-use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use raft_core::command::{KeyedRequest, codec};
+use raft_core::command::codec;
 use raft_core::error::{CommandError, ProposeError, StartError};
-use raft_core::membership::Member;
-use raft_core::offline::restore::{Restore, restore};
-use raft_core::{Context, Node, NodeBuilder, Position, ReadLevel, Tls};
+use raft_core::{Context, Position, ReadLevel, Tls};
 use raft_core_client::discovery::Discovery;
 use raft_core_client::{Client, ClientConfig};
 use raft_core_host::embedded::{Operator, Settings};
 use raft_core_sqlite::{Error, Input, Rejected, SqliteMachine, SqliteNode, Store};
 use rusqlite::{Connection, Transaction, ffi};
-use serde::{Deserialize, Serialize};
-use telegraph_test_support::{PATIENCE, free_address, retry, until};
-use tempfile::TempDir;
+use telegraph_test_support::{PATIENCE, retry, until};
 
+use crate::club::{BRIEF, Club, Command, Site, ask, join};
 use crate::outside::set_back;
-use crate::script::{assert_fails, migration, query};
-
-const MIGRATIONS: [&str; 3] = [
-    "CREATE TABLE members (id INTEGER PRIMARY KEY, name UNIQUE)",
-    "ALTER TABLE members ADD token",
-    "CREATE UNIQUE INDEX one_initial ON members (substr(name, 1, 1))",
-];
-
-/// A timeout for calls that cannot succeed.
-const BRIEF: Duration = Duration::from_millis(200);
-
-/// The release with so many migrations.
-struct Club<const RELEASE: usize>;
-
-#[derive(Serialize, Deserialize)]
-enum Command {
-    Join(String),
-    GiveTokens,
-}
-
-impl<const RELEASE: usize> SqliteMachine for Club<RELEASE> {
-    type Command = Command;
-    type Reply = usize;
-
-    const MIGRATIONS: &[&str] = MIGRATIONS.split_at(RELEASE).0;
-
-    fn apply(db: &Transaction, command: Command, _: &Context) -> rusqlite::Result<usize> {
-        match command {
-            Command::Join(name) => db.execute("INSERT INTO members (name) VALUES (?)", [name]),
-            Command::GiveTokens => db.execute("UPDATE members SET token = randomblob(16)", []),
-        }
-    }
-
-    fn version_of(command: &Command) -> u32 {
-        if let Command::Join(_) = command { 1 } else { 2 }
-    }
-}
-
-struct Site {
-    directory: TempDir,
-    addresses: Vec<SocketAddr>,
-}
-
-impl Site {
-    fn of(size: usize) -> Site {
-        let addresses = (0..size).map(|_| free_address()).collect();
-        Site { directory: tempfile::tempdir().unwrap(), addresses }
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.directory.path().join(name)
-    }
-
-    fn members(&self) -> Vec<Member> {
-        (1..).zip(&self.addresses).map(|(id, it)| Member::new(id, it.to_string())).collect()
-    }
-
-    fn builder(&self, id: u64) -> NodeBuilder {
-        Node::builder(id)
-            .members(self.members())
-            .data_dir(self.path(&format!("raft{id}")))
-            .allow_plaintext()
-            .configure(|config| config.listen = self.addresses[id as usize - 1])
-    }
-
-    async fn start<M: SqliteMachine>(&self, id: u64) -> SqliteNode<M> {
-        let path = self.path(&format!("{id}.db"));
-        let node = Store::<M>::start(self.builder(id), path).await.unwrap();
-        // This waits for the other members.
-        let forming = node.node().clone();
-        tokio::spawn(async move { forming.bootstrap().await });
-        node
-    }
-
-    fn import<M: SqliteMachine>(&self, source: &Path, migrations: u32) {
-        Store::<M>::import(source, migrations, self.path("backup")).unwrap();
-        let (data_dir, members) = (self.path("raft1"), self.members());
-        restore(&self.path("backup"), &Restore { data_dir, node_id: 1, members, attempt: 0 })
-            .unwrap();
-    }
-}
-
-/// Has a key, so that an election changes no outcome.
-async fn join<M>(node: &SqliteNode<M>, key: &str, name: &str) -> Result<Position, Error>
-where
-    M: SqliteMachine<Command = Command>,
-{
-    let request = KeyedRequest::new(key, name);
-    Ok(node.propose_request(request, Command::Join(name.into()), PATIENCE).await?.position)
-}
-
-async fn ask<M: SqliteMachine>(node: &SqliteNode<M>, sql: &'static str) -> String {
-    node.read(PATIENCE, move |db| query(db, sql)).await.unwrap().value
-}
+use crate::script::{assert_fails, migration, old_migration, query};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_may_have_another_seed_but_not_another_command() {
@@ -156,10 +58,12 @@ async fn a_clients_certificate_proposes_commands_but_no_migration() {
     let client = Box::pin(Client::connect(config, PATIENCE)).await.unwrap();
 
     // The number of a variant can also be written with more bytes than it needs.
-    let plain = migration(1, "DROP TABLE members").encode();
-    let padded = raft_core::Command::new([&[0x82_u8, 0][..], &plain.payload[1..]].concat());
-    for command in [plain, padded] {
-        assert_fails(client.propose(command, PATIENCE).await, "only members may");
+    for kind in [migration, old_migration] {
+        let plain = kind(1, "DROP TABLE members").encode();
+        let padded = [&[plain.payload[0] | 0x80, 0][..], &plain.payload[1..]].concat();
+        for command in [plain, raft_core::Command::new(padded)] {
+            assert_fails(client.propose(command, PATIENCE).await, "only members may");
+        }
     }
 
     let ada = codec::encode(&Input::<Command>::from(Command::Join("ada".into()))).unwrap();
@@ -237,49 +141,6 @@ async fn a_migration_waits_for_the_last_voter_and_old_commands_go_on() {
         Store::<Club<1>>::start(site.builder(1), site.path("1.db")).await,
         "newer program",
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_import_is_not_ready_before_the_migrations_that_it_lacks() {
-    let site = Site::of(1);
-    let source = site.path("source.db");
-    let rows = "INSERT INTO members (name) VALUES ('ada'), ('alan')";
-    Connection::open(&source).unwrap().execute_batch(&[MIGRATIONS[0], rows].join(";")).unwrap();
-    site.import::<Club<3>>(&source, 1);
-    let on_source = Store::<Club<3>>::start(site.builder(1), &source).await;
-    assert!(matches!(on_source, Err(StartError::ForeignStore(_))));
-
-    // The two names have one initial, so the last migration fails.
-    let node = site.start::<Club<3>>(1).await;
-    let why = "migration 3 has failed: UNIQUE constraint failed: index 'one_initial'";
-    until("it says why", async || node.readiness().is_err_and(|it| it.contains(why))).await;
-    assert_eq!(node.migrations(), 2);
-    assert_fails(
-        node.read_at(ReadLevel::AtLeast(Position::default()), BRIEF, |_| Ok(())).await,
-        why,
-    );
-    node.node().shutdown().await.unwrap();
-
-    // The replay of a corrected build runs the logged SQL, which fails again, and then its own.
-    for name in ["1.db", "1.db-wal", "1.db-shm"] {
-        let _ = std::fs::remove_file(site.path(name));
-    }
-    let node = site.start::<Corrected>(1).await;
-    assert_eq!(ask(&node, "SELECT name, token FROM members ORDER BY id").await, "ada|NULL,alan|3");
-    assert_fails(join(&node, "1", "ada").await, "UNIQUE constraint failed: members.name");
-}
-
-struct Corrected;
-
-impl SqliteMachine for Corrected {
-    type Command = Command;
-    type Reply = usize;
-
-    const MIGRATIONS: &[&str] = &["", "", "UPDATE members SET token = 3 WHERE id = 2"];
-
-    fn apply(db: &Transaction, command: Command, at: &Context) -> rusqlite::Result<usize> {
-        Club::<3>::apply(db, command, at)
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,57 +2,40 @@
 
 use std::fs;
 use std::io::{BufReader, Write as _};
+use std::path::Path;
 
-use raft_core::Context;
+use raft_core::error::{CommandError, ProposeError};
 use raft_core::state_machine::OnDiskStateMachine as _;
-use raft_core_sqlite::{Rejected, SqliteMachine, Store};
-use rusqlite::{Connection, Transaction, ffi};
-use telegraph_test_support::{assert_one_passes, clean_command, this_test_program};
+use raft_core_sqlite::{Error, Rejected, Store};
+use rusqlite::Connection;
+use telegraph_test_support::{
+    PATIENCE, assert_one_passes, clean_command, this_test_program, until,
+};
 
-use crate::script::{Command, Member, Script, Step, assert_fails, careless, migration, query, sql};
+use crate::club::Site;
+use crate::script::{
+    Command, Member, Script, Step, assert_fails, careless, migration, query, service, sql,
+};
 
 const SCHEMA: &str = "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, data)";
 const SMALL: &str = "INSERT INTO t (data) VALUES (1)";
 const LARGE: &str = "INSERT INTO t (data) VALUES (zeroblob(8000000))";
 
-/// Has room for 100 pages.
-struct Cramped;
-
-impl SqliteMachine for Cramped {
-    type Command = Command;
-    type Reply = String;
-
-    const MIGRATIONS: &[&str] = Script::MIGRATIONS;
-
-    fn apply(db: &Transaction, command: Command, at: &Context) -> rusqlite::Result<String> {
-        Script::apply(db, command, at)
-    }
-
+service!(
+    Cramped,
+    &["", ""],
     fn connect(db: &mut Connection) -> rusqlite::Result<()> {
         query(db, "PRAGMA max_page_count = 100").map(drop)
     }
-}
+);
 
-#[test]
-fn an_error_of_this_node_fails_the_batch_and_changes_nothing() {
-    let codes = [
-        ffi::SQLITE_FULL,
-        ffi::SQLITE_IOERR_READ,
-        ffi::SQLITE_CORRUPT,
-        ffi::SQLITE_NOMEM,
-        ffi::SQLITE_BUSY,
-        ffi::SQLITE_CANTOPEN,
-        ffi::SQLITE_READONLY,
-    ];
-    let mut member = Member::with("CREATE TABLE t (data)");
-    let before = (member.image(), member.store.records().unwrap());
-    for code in codes {
-        let steps = [sql(SMALL), Step::Command(Command::Fail(SMALL.into(), code))];
-        assert!(member.try_batch(&steps).is_err(), "{code}");
-        member = member.restart();
-        assert!((member.image(), member.store.records().unwrap()) == before, "{code}");
+service!(
+    Files,
+    &[SCHEMA],
+    fn frees_space(command: &Command) -> bool {
+        matches!(command, Command::Sql(sql) if sql.starts_with("DELETE"))
     }
-}
+);
 
 #[test]
 fn a_full_database_is_not_taken_for_an_exhausted_sequence() {
@@ -82,17 +65,6 @@ fn a_damaged_file_is_no_rejection() {
 #[ignore = "needs root, to mount a small disk: .ci/run root-tests"]
 fn a_full_disk_rejects_no_command_even_if_apply_ignores_errors() {
     let disk = tempfile::tempdir().unwrap();
-    let mount = |options: &str| {
-        let mut mount = clean_command("mount");
-        assert!(
-            mount
-                .args(["-t", "tmpfs", "-o", options, "none"])
-                .arg(disk.path())
-                .status()
-                .unwrap()
-                .success()
-        );
-    };
     let batches = [
         [sql(SMALL), sql(LARGE)],
         [sql(SMALL), careless(&[LARGE])],
@@ -100,18 +72,71 @@ fn a_full_disk_rejects_no_command_even_if_apply_ignores_errors() {
         [migration(2, SMALL), careless(&[LARGE])],
     ];
     for steps in batches {
-        mount("size=2m");
+        mount(disk.path(), "size=2m");
         let mut member = Member::<Script>::within(disk.path());
         assert_eq!(member.step(migration(1, SCHEMA)), Err(Rejected::Migrated));
         assert_fails(member.try_batch(&steps), "full");
 
-        mount("remount,size=64m");
+        mount(disk.path(), "remount,size=64m");
         let mut member = member.restart();
         member.batch(&steps);
         assert_eq!(member.ask("SELECT length(data) FROM t ORDER BY id"), "1,8000000");
         drop(member);
         assert!(clean_command("umount").arg(disk.path()).status().unwrap().success());
     }
+}
+
+fn mount(directory: &Path, options: &str) {
+    let mut mount = clean_command("mount");
+    mount.args(["-t", "tmpfs", "-o", options, "none"]).arg(directory);
+    assert!(mount.status().unwrap().success());
+}
+
+#[test]
+fn only_the_commands_that_a_service_names_free_space() {
+    let member = Member::<Files>::within(&std::env::temp_dir());
+    let frees_space = member.store.frees_space().unwrap();
+    let frees = |step: Step| frees_space(1, &step.encode().payload);
+
+    let delete = "DELETE FROM t";
+    assert!(frees(sql(delete)) && frees(Step::Seeded([0; 32], Command::Sql(delete.into()))));
+    assert!(!frees(sql(SMALL)) && !frees(migration(1, delete)) && !frees_space(1, b"\xff"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root, to mount a small disk: .ci/run root-tests"]
+async fn a_low_disk_of_the_database_refuses_writes_until_a_deletion_has_made_room() {
+    const MIB: u64 = 1 << 20;
+    let disk = tempfile::tempdir().unwrap();
+    mount(disk.path(), "size=64m");
+    let site = Site::of(1);
+    let builder = site.builder(1).configure(|config| {
+        config.low_disk_bytes = 16 * MIB;
+        config.low_disk_percent = 50;
+    });
+    let node = Store::<Files>::start(builder, disk.path().join("db")).await.unwrap();
+    node.node().bootstrap().await.unwrap();
+    let write = async |sql: &str| match node.propose(Command::Sql(sql.into()), PATIENCE).await {
+        Err(Error::Command(CommandError::Propose(ProposeError::LowDisk))) => false,
+        other => other.map(|_| true).unwrap(),
+    };
+    let is_reported = || node.node().task_errors().is_failing("store-disk");
+
+    assert!(write("INSERT INTO t (data) VALUES (zeroblob(11 << 20))").await);
+    let wal_bytes = || fs::metadata(disk.path().join("db-wal")).unwrap().len();
+    until("the WAL has shrunk", async || wal_bytes() < MIB).await;
+
+    // About 12 MiB stay free. With the pages of the row, that is a quarter above the mark.
+    fs::write(disk.path().join("ballast"), vec![1_u8; 41 << 20]).unwrap();
+    until("the disk is reported", async || is_reported()).await;
+    until("writes are refused", async || !write(SMALL).await).await;
+
+    assert!(write("DELETE FROM t").await);
+    until("writes go on", async || write(SMALL).await).await;
+    until("the report has ended", async || !is_reported()).await;
+
+    node.node().shutdown().await.unwrap();
+    assert!(clean_command("umount").arg("--lazy").arg(disk.path()).status().unwrap().success());
 }
 
 #[test]

@@ -3,7 +3,9 @@
 use raft_core_sqlite::Rejected::{self, *};
 use rusqlite::ffi;
 
-use crate::script::{Command, Member, Outcome, Step, careless, migration, query, sql};
+use crate::script::{
+    Command, Member, Outcome, Step, careless, each, migration, old_migration, query, sql, try_each,
+};
 
 const HIGHEST: i64 = i64::MAX;
 
@@ -253,21 +255,129 @@ fn a_migration_that_exhausts_a_sequence_stops_no_node() {
 }
 
 #[test]
-fn a_migration_finds_virtual_tables_as_after_a_restart() {
+fn an_old_migration_finds_virtual_tables_as_after_a_restart() {
     let schema = "CREATE TABLE t (text); CREATE VIRTUAL TABLE f USING fts4(content='t');
         CREATE VIRTUAL TABLE g USING fts5(text); INSERT INTO g VALUES ('first')";
     let search = || (sql("SELECT count(*) FROM f WHERE f MATCH 'a'"), Ok("0".into()));
-    let both = migration(2, "DROP TABLE t; DROP TABLE f");
+    let both = old_migration(2, "DROP TABLE t; DROP TABLE f");
+    let in_order = old_migration(2, "INSERT INTO g VALUES ('third'); DROP TABLE f; DROP TABLE t");
     let cases = [
         search(),
-        (migration(2, "SELECT * FROM f; DROP TABLE t"), Err(Unsupported)),
+        (old_migration(2, "SELECT * FROM f; DROP TABLE t"), Err(Unsupported)),
         search(),
         (both.clone(), Err(Sqlite(ffi::SQLITE_ERROR))),
         (sql("INSERT INTO g VALUES ('second')"), done()),
-        (migration(2, "INSERT INTO g VALUES ('third'); DROP TABLE f; DROP TABLE t"), Err(Migrated)),
+        (in_order, Err(Migrated)),
         (sql("INSERT INTO g VALUES ('fourth')"), done()),
         (sql("SELECT count(*) FROM g('first OR second OR third OR fourth')"), Ok("4".into())),
     ];
     check(schema, &cases);
     assert_eq!(Member::with(schema).restart().step(both), Err(Sqlite(ffi::SQLITE_ERROR)));
+}
+
+#[test]
+fn a_migration_has_one_outcome_whether_or_not_a_virtual_table_was_in_use() {
+    let schema = "CREATE TABLE t (text); CREATE VIRTUAL TABLE f USING fts4(content='t')";
+    let both = migration(2, "DROP TABLE t; DROP TABLE f");
+    let outcome = Member::with(schema).restart().step(both.clone());
+    let search = (sql("SELECT count(*) FROM f WHERE f MATCH 'a'"), Ok("0".into()));
+    check(schema, &[search, (both, outcome)]);
+}
+
+#[test]
+fn a_write_to_an_r_tree_that_is_being_read_rejects_only_its_command() {
+    let schema = "CREATE TABLE bookings (id INTEGER PRIMARY KEY, start, stop, clash);
+        CREATE VIRTUAL TABLE spans USING rtree(id, start, stop);
+        CREATE TRIGGER keep AFTER INSERT ON bookings
+        BEGIN INSERT INTO spans VALUES (new.id, new.start, new.stop); END";
+    let book = |start: u32, stop: u32| {
+        sql(&format!(
+            "INSERT INTO bookings (start, stop, clash) VALUES ({start}, {stop},
+             EXISTS (SELECT 1 FROM spans WHERE start < {stop} AND stop > {start}))"
+        ))
+    };
+    let clear = each("SELECT id FROM spans WHERE start >= 0", "DELETE FROM spans WHERE id = $");
+    let cases = [
+        (clear.clone(), done()),
+        (book(1, 5), done()),
+        (book(10, 20), done()),
+        (book(2, 4), Err(Sqlite(ffi::SQLITE_LOCKED_VTAB))),
+        (clear, Err(Sqlite(ffi::SQLITE_LOCKED_VTAB))),
+        (book(6, 8), done()),
+        (sql("SELECT count(*) FROM bookings JOIN spans USING (id)"), Ok("3".into())),
+    ];
+    check(schema, &cases);
+}
+
+const ORDERS: &str = "CREATE TABLE orders (id INTEGER PRIMARY KEY, amount, done DEFAULT 0);
+    CREATE TABLE stock (count CHECK (count >= 0));
+    INSERT INTO stock VALUES (10); INSERT INTO orders (amount) VALUES (4), (99), (5)";
+
+const SERVE: &str = "UPDATE orders SET done = 1 WHERE id = $;
+    UPDATE stock SET count = count - (SELECT amount FROM orders WHERE id = $)";
+
+#[test]
+fn a_savepoint_within_an_open_write_rejects_only_its_command() {
+    let claim = try_each("UPDATE orders SET done = 1 RETURNING id", SERVE);
+    let served = sql("SELECT sum(done) FROM orders");
+    check(ORDERS, &[(claim, Err(Sqlite(ffi::SQLITE_BUSY))), (served, Ok("0".into()))]);
+}
+
+#[test]
+fn a_savepoint_within_a_loop_is_undone_also_in_the_batch_of_a_migration() {
+    let serve = try_each("SELECT id FROM orders WHERE NOT done ORDER BY id", SERVE);
+    let cases = [
+        (serve.clone(), Ok("1,3".into())),
+        (migration(2, "CREATE TABLE undone (n); not sql"), Err(Sqlite(ffi::SQLITE_ERROR))),
+        (serve.clone(), done()),
+        (old_migration(2, "CREATE TABLE later (n)"), Err(Migrated)),
+        (serve.clone(), done()),
+        (sql("INSERT OR ROLLBACK INTO orders (id) VALUES (1)"), Err(RolledBack)),
+        (serve, done()),
+        (sql("SELECT done, count FROM orders, stock ORDER BY id"), Ok("1|1,0|1,1|1".into())),
+    ];
+    check(ORDERS, &cases);
+}
+
+const VOCABULARY: &str = "CREATE VIRTUAL TABLE docs USING fts5(body);
+    CREATE VIRTUAL TABLE words USING fts5vocab(docs, 'row'); CREATE TABLE hints (word);
+    INSERT INTO docs VALUES ('ant bee fox')";
+
+#[test]
+fn the_first_command_after_a_restart_or_a_restore_reads_a_vocabulary() {
+    let copy = "INSERT INTO hints SELECT term FROM words";
+    let mut member = check(VOCABULARY, &[(sql(copy), done())]).restart();
+    assert_eq!(member.run(copy), done());
+
+    let mut restored = Member::new();
+    restored.follow(&mut member);
+    assert_eq!(restored.run(copy), done());
+    assert_eq!(restored.ask("SELECT count(*) FROM hints"), "9");
+}
+
+#[test]
+fn a_loop_over_a_vocabulary_has_one_outcome_whatever_its_batch_has_written() {
+    let write = sql("INSERT INTO docs VALUES ('cat')");
+    let undo = "SAVEPOINT one; INSERT INTO hints VALUES ($); ROLLBACK TO one; RELEASE one";
+    let walk = each("SELECT cnt FROM words", undo);
+
+    let mut alone = Member::with(VOCABULARY);
+    assert_eq!(alone.step(write.clone()), done());
+    let outcome = alone.step(walk.clone());
+    assert_eq!(Member::with(VOCABULARY).batch(&[write, walk]), [done(), outcome]);
+}
+
+#[test]
+fn a_migration_adds_no_check_that_would_read_the_real_clock() {
+    let schema = "CREATE TABLE offers (until); INSERT INTO offers VALUES ('2005-01-01')";
+    let add = |text: &str| migration(2, &format!("ALTER TABLE offers ADD {text}"));
+    let cases = [
+        (add("CHECK (until > CURRENT_TIMESTAMP)"), Err(Unsupported)),
+        (add("CONSTRAINT lasts CHECK (until > date('now'))"), Err(Unsupported)),
+        (add("CHECK (random() > 0)"), Err(Unsupported)),
+    ];
+    let mut member = check(schema, &cases);
+
+    // The offer has ended by the real clock, but not by log time.
+    assert_eq!(member.step(add("note CHECK (until > CURRENT_TIMESTAMP)")), Err(Migrated));
 }

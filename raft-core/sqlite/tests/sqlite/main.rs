@@ -4,12 +4,20 @@
 
 mod catch_up;
 mod chinook;
+mod club;
 mod cluster;
+mod codes;
 mod disk;
 mod guards;
+mod history;
+mod import;
 mod migrations;
+mod oracle;
 mod outside;
 mod plain;
 mod property;
+mod reads;
+mod rehearsal;
 mod script;
 mod shop;
+mod wal;

@@ -4,9 +4,10 @@ use std::sync::mpsc;
 use std::thread;
 
 use raft_core::state_machine::OnDiskStateMachine as _;
-use raft_core_sqlite::Store;
+use raft_core_sqlite::{Rejected, SqliteMachine, Store};
+use rusqlite::Connection;
 
-use crate::script::{Member, Script, assert_fails, query, sql};
+use crate::script::{Member, Script, assert_fails, migration, query, service, sql, try_each};
 
 const SCHEMA: &str = "CREATE TABLE t (id INTEGER PRIMARY KEY, n); CREATE INDEX i ON t (twice(n));
     CREATE TABLE w (k PRIMARY KEY) WITHOUT ROWID; INSERT INTO t VALUES (5, 1)";
@@ -45,10 +46,58 @@ fn readers_and_maintenance_do_no_harm() {
     assert_eq!(query(&reader, "SELECT n FROM t").unwrap(), "1");
 }
 
+const JOBS: &str = "CREATE TABLE jobs (id INTEGER PRIMARY KEY, state, due);
+    CREATE INDEX by_due ON jobs (due); CREATE INDEX by_state ON jobs (state);
+    WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 300)
+    INSERT INTO jobs SELECT i, 'new', 300 - i FROM n;
+    CREATE TABLE notes (text); INSERT INTO notes VALUES ('a'), ('b'), ('c');
+    DELETE FROM notes WHERE text = 'a'";
+
+#[test]
+fn analyze_and_vacuum_on_one_file_change_no_reply() {
+    let next_job = "SELECT id FROM jobs WHERE state = 'new' AND due > 290 LIMIT 1";
+    let steps = [
+        try_each("SELECT id FROM jobs ORDER BY id LIMIT 2", "INSERT INTO jobs (id) VALUES ($)"),
+        sql(next_job),
+        sql("INSERT OR ROLLBACK INTO jobs (id) VALUES (1)"),
+        sql(next_job),
+        sql("SELECT rowid, text FROM notes"),
+    ];
+    let expected = Member::with(JOBS).batch(&steps);
+    assert_eq!(expected[4], Ok("2|b,3|c".into()));
+
+    for maintenance in ["ANALYZE", "VACUUM"] {
+        let mut member = Member::with(JOBS);
+        member.outside().execute_batch(maintenance).unwrap();
+        assert_eq!(member.batch(&steps), expected, "{maintenance}");
+
+        member.outside().execute_batch(maintenance).unwrap();
+        assert_eq!(member.restart().batch(&steps), expected, "{maintenance} and a restart");
+    }
+}
+
+service!(
+    Impatient,
+    &[SCHEMA],
+    fn connect(db: &mut Connection) -> rusqlite::Result<()> {
+        query(db, "PRAGMA busy_timeout = 1")?;
+        Script::connect(db)
+    }
+);
+
 #[test]
 fn a_batch_waits_for_a_lock() {
-    let mut member = Member::with(SCHEMA);
-    let (other, (locked, has_locked)) = (member.outside(), mpsc::channel());
+    check_waiting(Member::new());
+}
+
+#[test]
+fn a_batch_waits_for_a_lock_although_connect_has_set_a_short_timeout() {
+    check_waiting(Member::<Impatient>::within(&std::env::temp_dir()));
+}
+
+fn check_waiting<M: SqliteMachine<Reply = String>>(mut member: Member<M>) {
+    assert_eq!(member.step(migration(1, SCHEMA)), Err(Rejected::Migrated));
+    let (other, (locked, has_locked)) = (Connection::open(&member.path).unwrap(), mpsc::channel());
     let holder = thread::spawn(move || {
         for _ in 0..5 {
             other.execute_batch("BEGIN IMMEDIATE").unwrap();
@@ -97,7 +146,7 @@ fn a_file_that_was_set_back_stops_a_node_and_tells_its_old_position() {
 }
 
 /// Does to the crate's own tables what `.restore` of sqlite3 does to all.
-pub(crate) fn set_back(db: &rusqlite::Connection, copy: &std::path::Path) {
+pub(crate) fn set_back(db: &Connection, copy: &std::path::Path) {
     db.execute("ATTACH ? AS old", [copy.to_str()]).unwrap();
     for table in ["_raft_state", "_raft_records"] {
         let sql =

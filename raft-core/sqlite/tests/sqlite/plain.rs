@@ -49,7 +49,7 @@ pub(crate) fn content(path: &Path) -> Vec<String> {
     all
 }
 
-fn plain(path: &Path, sql: &str) {
+pub(crate) fn plain(path: &Path, sql: &str) {
     let mut db = Connection::open(path).unwrap();
     Script::connect(&mut db).unwrap();
     db.create_scalar_function("unknown", 1, FunctionFlags::SQLITE_DETERMINISTIC, |_| Ok(0))
@@ -107,7 +107,7 @@ fn an_import_names_everything_that_it_cannot_support() {
 
     plain(
         &source,
-        "PRAGMA encoding = 'UTF-16'; CREATE TABLE fine (n UNIQUE); CREATE TABLE _raft_mine (n);
+        "CREATE TABLE fine (n UNIQUE); CREATE TABLE _raft_mine (n);
          CREATE TABLE late (n REFERENCES fine (n) DEFERRABLE INITIALLY DEFERRED);
          CREATE INDEX mine ON late (unknown(n)); CREATE TABLE hidden (rowid, oid, _rowid_);
          CREATE TABLE zoned (at DEFAULT (date('now', 'localtime'))); CREATE TABLE noted (n);
@@ -122,13 +122,13 @@ fn an_import_names_everything_that_it_cannot_support() {
     for name in named.iter().chain(&["sqlite_sequence"]) {
         assert!(error.contains(&format!("\n- {name}: ")), "{name} in {error}");
     }
-    assert!(error.contains("UTF-16") && !error.contains("fine") && !backup.exists(), "{error}");
+    assert!(!error.contains("fine") && !backup.exists(), "{error}");
 }
 
 #[test]
 fn the_file_of_a_former_member_is_imported_with_its_own_number() {
     let mut member = Member::new();
-    member.follow(&mut Member::with(RICH));
+    member.follow(&mut Member::with_old(RICH));
     assert_fails(
         Store::<Script>::import(&member.path, 2, member.beside("backup")),
         "had 1 migrations",
@@ -155,7 +155,7 @@ fn the_first_format_of_images_is_written_and_read() {
     .concat();
     let schema = "CREATE TABLE t (a, b, c, d); INSERT INTO t VALUES (NULL, 1.5, 'a', x'ff')";
     assert_eq!(
-        Member::with(schema).image().escape_ascii().to_string(),
+        Member::with_old(schema).image().escape_ascii().to_string(),
         pinned.escape_ascii().to_string()
     );
 
@@ -249,12 +249,12 @@ fn an_import_names_the_tables_that_would_reject_all_writes() {
 
 #[test]
 fn a_file_has_the_first_format_and_a_later_one_is_refused() {
-    let member = Member::with("CREATE TABLE t (n)");
+    let member = Member::with_old("CREATE TABLE t (n)");
     let db = member.outside();
     assert_eq!(query(&db, "SELECT * FROM _raft_state").unwrap(), "1|1|1|1|1|1");
-    db.execute_batch("UPDATE _raft_state SET format = 2").unwrap();
+    db.execute_batch("UPDATE _raft_state SET format = 3").unwrap();
 
-    assert_fails(Store::<Script>::open(&member.path), "has format 2");
-    assert_fails(Store::<Script>::export(&member.path, member.beside("plain")), "has format 2");
-    assert_fails(Store::<Script>::import(&member.path, 1, member.beside("backup")), "has format 2");
+    assert_fails(Store::<Script>::open(&member.path), "has format 3");
+    assert_fails(Store::<Script>::export(&member.path, member.beside("plain")), "has format 3");
+    assert_fails(Store::<Script>::import(&member.path, 1, member.beside("backup")), "has format 3");
 }

@@ -25,6 +25,10 @@ pub(crate) enum Command {
     Careless(Vec<String>),
     /// Runs statements, and then fails with a code.
     Fail(String, i32),
+    /// Runs `body` for each row of a query that stays open, with the row's number in place of `$`.
+    Each { query: String, body: String },
+    /// The same, but with a savepoint for each row, which undoes a failure.
+    TryEach { query: String, body: String },
 }
 
 /// A copy of the crate's own type, which pins its layout in the log.
@@ -33,6 +37,7 @@ pub(crate) enum Step {
     Command(Command),
     Seeded([u8; 32], Command),
     Migration { number: u32, is_last: bool, seed: [u8; 32], sql: String },
+    Script { number: u32, is_last: bool, seed: [u8; 32], sql: String },
 }
 
 pub(crate) type Outcome = Result<String, Rejected>;
@@ -44,24 +49,82 @@ impl SqliteMachine for Script {
     const MIGRATIONS: &[&str] = &[""; 40];
 
     fn apply(db: &Transaction, command: Command, _: &Context) -> rusqlite::Result<String> {
-        match command {
-            Command::Sql(sql) if sql.starts_with("SELECT") => query(db, &sql),
-            Command::Sql(sql) => db.execute_batch(&sql).map(|()| String::new()),
-            Command::Careless(all) => Ok(format!(
-                "{:?}",
-                Vec::from_iter(all.iter().map(|it| db.execute_batch(it).is_ok()))
-            )),
-            Command::Fail(sql, code) => {
-                db.execute_batch(&sql)?;
-                Err(rusqlite::Error::SqliteFailure(ffi::Error::new(code), None))
-            }
-        }
+        run(db, command)
     }
 
     fn connect(db: &mut Connection) -> rusqlite::Result<()> {
         let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC;
         db.create_scalar_function("twice", 1, flags, |call| Ok(call.get::<i64>(0)?.wrapping_mul(2)))
     }
+}
+
+/// Declares a service with the commands of [`Script`], its own migrations, and further items.
+macro_rules! service {
+    ($name:ident, $migrations:expr $(, $($items:tt)*)?) => {
+        struct $name;
+
+        impl raft_core_sqlite::SqliteMachine for $name {
+            type Command = $crate::script::Command;
+            type Reply = String;
+
+            const MIGRATIONS: &[&str] = $migrations;
+
+            fn apply(
+                db: &rusqlite::Transaction,
+                command: $crate::script::Command,
+                _: &raft_core::Context,
+            ) -> rusqlite::Result<String> {
+                $crate::script::run(db, command)
+            }
+
+            $($($items)*)?
+        }
+    };
+}
+
+pub(crate) use service;
+
+/// Runs a command on any connection.
+pub(crate) fn run(db: &Connection, command: Command) -> rusqlite::Result<String> {
+    match command {
+        Command::Sql(sql) if sql.starts_with("SELECT") => query(db, &sql),
+        Command::Sql(sql) => db.execute_batch(&sql).map(|()| String::new()),
+        Command::Careless(all) => {
+            Ok(format!("{:?}", Vec::from_iter(all.iter().map(|it| db.execute_batch(it).is_ok()))))
+        }
+        Command::Fail(sql, code) => {
+            db.execute_batch(&sql)?;
+            Err(rusqlite::Error::SqliteFailure(ffi::Error::new(code), None))
+        }
+        Command::Each { query, body } => {
+            for_each_row(db, &query, &body, |sql| db.execute_batch(sql).map(|()| true))
+        }
+        Command::TryEach { query, body } => for_each_row(db, &query, &body, |sql| {
+            db.execute_batch("SAVEPOINT one")?;
+            let is_done = db.execute_batch(sql).is_ok();
+            db.execute_batch(if is_done { "RELEASE one" } else { "ROLLBACK TO one; RELEASE one" })?;
+            Ok(is_done)
+        }),
+    }
+}
+
+/// Returns the numbers for which `work` has succeeded, as `1,3`.
+fn for_each_row(
+    db: &Connection,
+    query: &str,
+    body: &str,
+    work: impl Fn(&str) -> rusqlite::Result<bool>,
+) -> rusqlite::Result<String> {
+    let mut statement = db.prepare_cached(query)?;
+    let mut rows = statement.query([])?;
+    let mut done = Vec::new();
+    while let Some(row) = rows.next()? {
+        let number = row.get::<_, Option<i64>>(0)?.unwrap_or(0).to_string();
+        if work(&body.replace('$', &number))? {
+            done.push(number);
+        }
+    }
+    Ok(done.join(","))
 }
 
 /// Returns the rows as `1|a,2|b`.
@@ -88,15 +151,50 @@ pub(crate) fn careless(all: &[&str]) -> Step {
     Step::Command(Command::Careless(all.iter().map(|it| it.to_string()).collect()))
 }
 
+pub(crate) fn each(query: &str, body: &str) -> Step {
+    Step::Command(Command::Each { query: query.into(), body: body.into() })
+}
+
+pub(crate) fn try_each(query: &str, body: &str) -> Step {
+    Step::Command(Command::TryEach { query: query.into(), body: body.into() })
+}
+
 pub(crate) fn migration(number: u32, sql: &str) -> Step {
+    Step::Script { number, is_last: true, seed: [7; 32], sql: sql.into() }
+}
+
+/// Returns a migration as 0.1.4 has logged it.
+pub(crate) fn old_migration(number: u32, sql: &str) -> Step {
     Step::Migration { number, is_last: true, seed: [7; 32], sql: sql.into() }
 }
 
 impl Step {
     pub(crate) fn encode(&self) -> raft_core::Command {
-        let version = if let Step::Migration { number, .. } = self { *number } else { 1 };
+        let version = match self {
+            Step::Migration { number, .. } | Step::Script { number, .. } => *number,
+            Step::Command(_) | Step::Seeded(..) => 1,
+        };
         raft_core::Command::new(codec::encode(self).unwrap()).with_version(version)
     }
+}
+
+/// Opens a member's file whatever its migrations were. A test makes those up, so their hashes are
+/// kept under other numbers while the store compares them with those of the build.
+pub(crate) fn reopen<M: SqliteMachine>(path: &Path) -> Store<M> {
+    let with_hashes = |path: &Path| {
+        let db = Connection::open(path).unwrap();
+        db.execute_batch("PRAGMA synchronous = OFF").unwrap();
+        let has_hashes = db.prepare("SELECT 0 FROM _raft_migrations").is_ok();
+        has_hashes.then_some(db)
+    };
+    let Some(db) = path.exists().then_some(path).and_then(with_hashes) else {
+        return Store::open(path).unwrap();
+    };
+
+    db.execute_batch("UPDATE _raft_migrations SET number = number + 1000").unwrap();
+    let store = Store::open(path).unwrap();
+    db.execute_batch("UPDATE _raft_migrations SET number = number - 1000").unwrap();
+    store
 }
 
 pub(crate) struct Member<M = Script> {
@@ -111,6 +209,13 @@ impl Member {
     pub(crate) fn with(schema: &str) -> Member {
         let mut member = Member::new();
         assert_eq!(member.step(migration(1, schema)), Err(Rejected::Migrated));
+        member
+    }
+
+    /// Returns a member that has its schema from 0.1.4.
+    pub(crate) fn with_old(schema: &str) -> Member {
+        let mut member = Member::new();
+        assert_eq!(member.step(old_migration(1, schema)), Err(Rejected::Migrated));
         member
     }
 
@@ -188,7 +293,7 @@ impl<M: SqliteMachine<Reply = String>> Member<M> {
     pub(crate) fn restart(self) -> Member<M> {
         let Member { store, path, index, directory } = self;
         drop(store);
-        Member { store: Store::open(&path).unwrap(), path, index, directory }
+        Member { store: reopen(&path), path, index, directory }
     }
 
     /// Opens the file as another program would.

@@ -1,0 +1,134 @@
+//! An import keeps each value, or refuses.
+
+use std::fs;
+
+use raft_core_sqlite::{SqliteMachine, Store};
+use rusqlite::Connection;
+
+use crate::club::{Site, ask};
+use crate::plain::plain;
+use crate::script::{assert_fails, query, service};
+
+const NOTES: &str = "CREATE TABLE notes (text); CREATE TABLE drafts (text)";
+const TITLES: &str = "ALTER TABLE notes ADD title";
+const TIDYING: &str = "DROP TABLE drafts; CREATE UNIQUE INDEX one_of_each ON notes (text)";
+
+service!(Notes, &[NOTES, TITLES, TIDYING]);
+service!(Anything, &[""]);
+service!(
+    WithWal,
+    &[""],
+    fn connect(db: &mut Connection) -> rusqlite::Result<()> {
+        query(db, "PRAGMA journal_mode = WAL").map(drop)
+    }
+);
+
+/// Expects that the import of a database with these statements fails, and changes no file.
+#[track_caller]
+fn assert_refused<M: SqliteMachine>(sql: &str, migrations: u32, words: &str) {
+    let directory = tempfile::tempdir().unwrap();
+    let [source, backup] = ["source.db", "backup"].map(|name| directory.path().join(name));
+    plain(&source, sql);
+    let before = fs::read(&source).unwrap();
+
+    assert_fails(Store::<M>::import(&source, migrations, backup), words);
+    assert!(fs::read(&source).unwrap() == before);
+    assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
+}
+
+/// Adds a change of the schema of which the stored rows know nothing.
+fn rewritten(sql: &str, from: &str, to: &str) -> String {
+    format!(
+        "{sql}; PRAGMA writable_schema = ON;
+         UPDATE sqlite_schema SET sql = replace(sql, {from}, {to})"
+    )
+}
+
+#[test]
+fn an_import_checks_the_number_that_it_is_given() {
+    let titled = format!("{NOTES}; {TITLES}");
+    assert_refused::<Notes>(NOTES, 2, "it lacks the column notes.title");
+    assert_refused::<Notes>(&titled, 3, "it still has the table drafts");
+    assert_refused::<Notes>(&titled, 1, "migration 2 has failed: duplicate column name");
+}
+
+#[test]
+fn an_import_rehearses_the_migrations_that_are_left() {
+    let twice = format!("{NOTES}; INSERT INTO notes VALUES ('a'), ('a')");
+    assert_refused::<Notes>(&twice, 1, "migration 3 has failed: UNIQUE constraint failed");
+}
+
+#[test]
+fn an_import_refuses_stored_values_that_a_node_would_compute_differently() {
+    let invoices = "CREATE TABLE invoices (net REAL, charged AS (round(net, 2)) STORED);
+        INSERT INTO invoices VALUES (2.5), (1.25)";
+    let words = "invoices: a node would compute other values for the column charged";
+    assert_refused::<Anything>(&rewritten(invoices, "'2))'", "'1))'"), 1, words);
+}
+
+#[test]
+fn an_import_refuses_a_damaged_database() {
+    let rows = "CREATE TABLE t (n); CREATE INDEX i ON t (n + 0);
+        INSERT INTO t VALUES (1), (1), (NULL)";
+    let unique = rewritten(rows, "'INDEX'", "'UNIQUE INDEX'");
+    assert_refused::<Anything>(&unique, 1, "an index may be damaged");
+    assert_refused::<Anything>(&rewritten(rows, "'(n)'", "'(n NOT NULL)'"), 1, "NULL value in t.n");
+}
+
+#[test]
+fn an_import_refuses_a_table_that_is_too_wide_for_a_snapshot() {
+    let columns = String::from_iter((1..2000).map(|nth| format!(", c{nth}")));
+    let wide = format!("CREATE TABLE wide (id {columns})");
+    assert_refused::<Anything>(&wide, 1, "wide: a table with a rowid can have 1999 columns");
+}
+
+#[test]
+fn an_import_says_what_to_do_about_text_that_is_not_in_utf_8() {
+    assert_refused::<Anything>("PRAGMA encoding = 'UTF-16'; CREATE TABLE t (n)", 1, ".dump");
+    let latin = rewritten("CREATE TABLE latin (n /* ? */)", "'?'", "CAST(x'e9' AS TEXT)");
+    assert_refused::<Anything>(&latin, 1, "latin: its definition is not in UTF-8");
+}
+
+#[test]
+fn an_import_gives_advice_that_works_for_the_file_of_a_killed_writer() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let writer = Connection::open(path("live.db")).unwrap();
+    let unfinished = "CREATE TABLE t (v); INSERT INTO t VALUES (zeroblob(900000));
+        PRAGMA cache_size = 2; BEGIN; UPDATE t SET v = randomblob(900000)";
+    writer.execute_batch(unfinished).unwrap();
+    fs::copy(path("live.db"), path("left.db")).unwrap();
+    fs::copy(path("live.db-journal"), path("left.db-journal")).unwrap();
+
+    let import = || Store::<Anything>::import(path("left.db"), 1, path("backup"));
+    assert_fails(import(), "open the copy once");
+    query(&Connection::open(path("left.db")).unwrap(), "SELECT name FROM sqlite_schema").unwrap();
+    import().unwrap();
+}
+
+#[test]
+fn a_connect_that_asks_for_a_wal_neither_fails_an_import_nor_changes_its_source() {
+    let directory = tempfile::tempdir().unwrap();
+    let [source, backup] = ["source.db", "backup"].map(|name| directory.path().join(name));
+    plain(&source, NOTES);
+    let before = fs::read(&source).unwrap();
+
+    Store::<WithWal>::import(&source, 1, backup).unwrap();
+    assert!(fs::read(&source).unwrap() == before);
+}
+
+service!(Reworded, &["-- The first had the notes.", "-- The second had the titles.", TIDYING]);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_gets_the_migrations_that_it_lacks_and_only_those_have_a_hash() {
+    let site = Site::of(1);
+    let source = site.path("source.db");
+    plain(&source, &format!("{NOTES}; {TITLES}; INSERT INTO notes VALUES ('a', 'A')"));
+    site.import::<Notes>(&source, 2);
+
+    let node = site.start_alone::<Notes>().await;
+    assert_eq!(node.migrations(), 3);
+    assert_eq!(ask(&node, "SELECT * FROM notes").await, "a|A");
+    node.node().shutdown().await.unwrap();
+    Store::<Reworded>::open(site.path("1.db")).unwrap();
+}
