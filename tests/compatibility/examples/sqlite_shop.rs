@@ -4,7 +4,7 @@
 //!
 //! | step | meaning |
 //! |---|---|
-//! | `migrate` | waits until the last migration has been applied, or has failed |
+//! | `migrate` | waits until the last migration has been applied |
 //! | `KEY: SQL` | runs the statement once for the key, and prints the rows that it returns |
 //! | `dump` | prints the schema and all rows |
 //! | `snapshot` | takes a snapshot |
@@ -144,12 +144,6 @@ async fn migrate<const BUILD: usize>(shop: &SqliteNode<Shop<BUILD>>) -> anyhow::
     loop {
         match shop.propose(Command::Probe, Duration::from_secs(1)).await {
             Ok(_) => return Ok(json!("migrated")),
-            Err(Error::NotMigrated(why)) if why.contains("has failed") => {
-                // A restart replays the failure before the leader tries again.
-                if shop.read(TIMEOUT, has_doubles).await?.value {
-                    return Ok(json!("failed"));
-                }
-            }
             Err(error) if began.elapsed() > TIMEOUT => return Err(error.into()),
             Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
         }
@@ -167,10 +161,6 @@ async fn write<const BUILD: usize>(
         Err(Error::Rejected { reason, .. }) => Ok(json!({ "rejected": format!("{reason:?}") })),
         Err(error) => Err(error.into()),
     }
-}
-
-fn has_doubles(db: &Connection) -> rusqlite::Result<bool> {
-    db.query_row("SELECT count(*) > count(DISTINCT name) FROM items", [], |row| row.get(0))
 }
 
 fn dump(db: &Connection) -> rusqlite::Result<Vec<Vec<String>>> {

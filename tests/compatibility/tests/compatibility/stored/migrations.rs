@@ -1,5 +1,6 @@
 //! An SQLite database that has had five migrations: three before its snapshot, and two in the log
-//! behind that. The last one has failed once, and was repeated after a correction of the data.
+//! behind that. In the record of 0.1.4, the last one has also failed once, before a correction of
+//! the data.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +17,7 @@ use crate::stored::records::check_with_releases;
 const PROGRAM: &str = "examples/sqlite_shop";
 
 /// Each start of the service, with its build and the steps of `examples/sqlite_shop.rs`.
-const STORY: [(&str, &[&str]); 6] = [
+const STORY: [(&str, &[&str]); 5] = [
     (
         "1",
         &[
@@ -43,8 +44,14 @@ const STORY: [(&str, &[&str]); 6] = [
             "g: INSERT INTO items (name, price) VALUES ('black tea', 4) RETURNING id",
         ],
     ),
-    ("4", &["migrate", "h: INSERT INTO items (name) VALUES ('black tea') RETURNING id"]),
-    ("5", &["migrate", "i: UPDATE items SET name = 'white tea' WHERE id = 5 RETURNING name"]),
+    (
+        "4",
+        &[
+            "migrate",
+            "h: INSERT INTO items (name) VALUES ('black tea') RETURNING id",
+            "i: UPDATE items SET name = 'white tea' WHERE id = 5 RETURNING name",
+        ],
+    ),
     (
         "5",
         &[
@@ -81,8 +88,6 @@ pub(super) fn write(programs: Programs) -> TempDir {
         let printed = play(root, programs, build, steps);
         answers.extend(steps.iter().zip(printed));
     }
-    let failures = answers.iter().filter(|(_, answer)| answer == "failed");
-    assert_eq!(failures.count(), 1, "{answers:?}");
 
     answers.retain(|(step, _)| !["migrate", "snapshot"].contains(step));
     fs::write(root.join("answers.json"), serde_json::to_string_pretty(&answers).unwrap()).unwrap();
