@@ -64,10 +64,12 @@ impl Batch<'_> {
             return Ok(Err(Rejected::NotMigrated));
         }
 
-        self.undoable(Author::Command, at, seed, |it| {
+        let outcome = self.undoable(Author::Command, at, seed, |it| {
             let reply = it.guards.around(Author::Command, || M::apply(&it.db, command, at))?;
             it.check_command().map(|()| reply)
-        })
+        })?;
+        self.guards.end_command(&self.db)?;
+        Ok(outcome)
     }
 
     fn check_command(&self) -> Result<()> {

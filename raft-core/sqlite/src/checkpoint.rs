@@ -13,12 +13,16 @@ const FIRST_WITHOUT_RACE: i32 = 3_051_003;
 /// Number of pages in the WAL at which a checkpoint is due. It is SQLite's default.
 const PAGES: i64 = 1000;
 
+/// Size above which the WAL is begun anew. Each time, commands wait for two syncs.
+pub(crate) const LIMIT_BYTES: u64 = 48 << 20;
+
 fn can_run_beside_writes() -> bool {
     rusqlite::version_number() >= FIRST_WITHOUT_RACE
 }
 
 /// Sets up the writer's connection. With an older SQLite, its commits run the checkpoints.
 pub(crate) fn configure(writer: &Connection) -> Result<()> {
+    schema::number(writer, &format!("PRAGMA journal_size_limit = {LIMIT_BYTES}"))?;
     let pages = if can_run_beside_writes() { 0 } else { PAGES };
     schema::number(writer, &format!("PRAGMA wal_autocheckpoint = {pages}")).map(drop)
 }

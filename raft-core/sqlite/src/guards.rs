@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raft_core::Context;
 use rusqlite::functions::FunctionFlags;
-use rusqlite::hooks::{Action, AuthContext, Authorization};
+use rusqlite::hooks::{Action, AuthAction, AuthContext, Authorization};
 use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, Result, ffi, params_from_iter};
 use sha2::{Digest as _, Sha256};
@@ -44,6 +44,8 @@ pub(crate) struct Watch {
     asked: Vec<&'static str>,
     /// The first rule that it has broken. This counts even if `apply` ignores the error.
     pub(crate) broken: Option<Rejected>,
+    /// Whether it has compiled a write to a virtual table.
+    writes_virtual_table: bool,
     /// What the authorizer has denied first.
     pub(crate) denied: Option<String>,
     /// The statement of a migration that has failed.
@@ -51,6 +53,18 @@ pub(crate) struct Watch {
     /// Whether SQLite has ended the transaction of the whole batch.
     pub(crate) is_rolled_back: bool,
     pub(crate) traits: Traits,
+}
+
+impl Watch {
+    fn observe(&mut self, asked: &AuthContext<'_>) {
+        if let AuthAction::Insert { table_name }
+        | AuthAction::Update { table_name, .. }
+        | AuthAction::Delete { table_name } = asked.action
+        {
+            self.writes_virtual_table |=
+                self.traits.virtual_tables.iter().any(|it| it == table_name);
+        }
+    }
 }
 
 /// Shared by the connection's functions and hooks.
@@ -85,6 +99,7 @@ impl Guards {
             }
         }));
         let _ = db.authorizer(Some(move |asked: AuthContext<'_>| {
+            authorizing.watch().observe(&asked);
             let verdict = authorizer::verdict(authorizing.watch().author, &asked);
             if verdict == Authorization::Deny {
                 authorizing.note(Rejected::Forbidden);
@@ -137,6 +152,23 @@ impl Guards {
         let traits = inspection::traits(db)?;
         connect(db, &traits.virtual_tables);
         self.watch().traits = traits;
+        Ok(())
+    }
+
+    /// Keeps a command's write to FTS5 from affecting later commands. Once a transaction has written
+    /// to such a table, each `ROLLBACK TO` in it aborts the open queries of its `fts5vocab`.
+    pub(crate) fn end_command(&self, db: &Connection) -> Result<()> {
+        let watch = self.watch();
+        if !(watch.traits.has_vocabulary && watch.writes_virtual_table) {
+            return Ok(());
+        }
+        let tables = watch.traits.virtual_tables.clone();
+        drop(watch);
+
+        // The next such write is compiled anew, and so is noticed too.
+        db.flush_prepared_statement_cache();
+        schema::forget(db)?;
+        connect(db, &tables);
         Ok(())
     }
 

@@ -21,6 +21,8 @@ pub(crate) struct Traits {
     pub(crate) indexed_clocks: Vec<&'static str>,
     pub(crate) has_autoincrement: bool,
     pub(crate) virtual_tables: Vec<String>,
+    /// Whether one of those is an `fts5vocab`.
+    pub(crate) has_vocabulary: bool,
 }
 
 pub(crate) fn traits(db: &Connection) -> Result<Traits> {
@@ -36,6 +38,7 @@ pub(crate) fn traits(db: &Connection) -> Result<Traits> {
         traits.indexed_clocks.extend(CLOCKS.into_iter().filter(is_kept));
         traits.has_autoincrement |= tokens.iter().any(|it| it == "autoincrement");
         if kind == "virtual" {
+            traits.has_vocabulary |= tokens.iter().any(|it| it.trim_matches('\'') == "fts5vocab");
             traits.virtual_tables.push(name);
         }
     }

@@ -1,7 +1,7 @@
 //! Finds the rows that a migration has left without their parents.
 //!
-//! A database may have had such rows before, and those may stay. They are known by the values of
-//! their keys, because a migration can rename or rebuild their table.
+//! A database may have had such rows before, and those may stay. They are known by their table and
+//! the values of their keys, which outlast a rebuild. A new table may be one that was renamed.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -15,11 +15,13 @@ const KEYS: &str =
     "SELECT DISTINCT t.name FROM pragma_table_list t, pragma_foreign_key_list(t.name)
     WHERE t.schema = 'main' AND t.type = 'table' ORDER BY 1";
 
+type Counts = HashMap<Vec<u8>, u64>;
+
 /// The rows without a parent before a migration.
 #[derive(Default)]
 pub(crate) struct Orphans {
-    /// Number of rows with each key.
-    counts: HashMap<Vec<u8>, u64>,
+    /// Number of rows with each key, for each table that has foreign keys.
+    tables: HashMap<String, Counts>,
     /// Number of tables whose keys match no unique key of a parent, and so cannot be checked.
     unchecked: u64,
 }
@@ -28,8 +30,9 @@ impl Orphans {
     pub(crate) fn find(db: &Connection) -> Result<Orphans> {
         let mut found = Orphans::default();
         for table in schema::texts(db, KEYS, [])? {
+            let counts = found.tables.entry(table.clone()).or_default();
             let checked = visit(db, &table, |_, key| {
-                *found.counts.entry(key).or_default() += 1;
+                *counts.entry(key).or_default() += 1;
                 Ok(())
             });
             match checked {
@@ -42,10 +45,19 @@ impl Orphans {
 
     /// Fails if the database now has others, or a further table that cannot be checked.
     pub(crate) fn check_no_others(mut self, db: &Connection) -> Result<()> {
-        for table in schema::texts(db, KEYS, [])? {
+        let tables = schema::texts(db, KEYS, [])?;
+        let mut of_former_tables = Counts::new();
+        for (key, count) in
+            self.tables.extract_if(|name, _| !tables.contains(name)).flat_map(|it| it.1)
+        {
+            *of_former_tables.entry(key).or_default() += count;
+        }
+
+        for table in tables {
+            let counts = self.tables.get_mut(&table).unwrap_or(&mut of_former_tables);
             let mut is_new = false;
             let checked = visit(db, &table, |parent, key| {
-                if let Some(count @ 1..) = self.counts.get_mut(&key) {
+                if let Some(count @ 1..) = counts.get_mut(&key) {
                     *count -= 1;
                     return Ok(());
                 }

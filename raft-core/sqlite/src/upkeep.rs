@@ -37,9 +37,6 @@ const SLOW_PAUSE: Duration = Duration::from_secs(1);
 /// Time without a command after which a node is idle.
 const IDLE: Duration = Duration::from_secs(2);
 
-/// Size above which the WAL is begun anew. Each time, commands wait for two syncs.
-const LIMIT_BYTES: u64 = 48 << 20;
-
 /// On a small or nearly full disk, the limit is this part of the free space, but at least 1 MiB.
 const DISK_SHARE: u64 = 8;
 
@@ -206,7 +203,7 @@ impl Keeper {
     fn size_and_limit(&self) -> (u64, u64) {
         let bytes = fs::metadata(&self.wal).map_or(0, |it| it.len());
         let room = self.shared.disk.free_bytes().saturating_add(bytes);
-        (bytes, (room / DISK_SHARE).clamp(1 << 20, LIMIT_BYTES))
+        (bytes, (room / DISK_SHARE).clamp(1 << 20, checkpoint::LIMIT_BYTES))
     }
 
     fn recover(&mut self) {

@@ -25,9 +25,9 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// duration.
 const PAUSE_FACTOR: u32 = 10;
 
-/// Time for which the members' releases count as known, so that a series of migrations does not
-/// wait for an absent member each time.
-const RELEASES_KEPT: Duration = Duration::from_secs(5);
+/// Time between two rounds of asking the members for their releases, so that a series of migrations
+/// does not wait for an absent member each time.
+const ASKING_PAUSE: Duration = Duration::from_secs(5);
 
 /// Why the leader has not proposed a wake-up, or not with success.
 pub(super) struct Hindrance {
@@ -58,13 +58,12 @@ impl From<ProposeError> for Hindrance {
 pub(crate) struct Migrations {
     machine: Machine,
     members: MemberClient,
-    /// When all members were last found to run a release that reads migrations.
-    released_at: Option<Instant>,
+    asked_at: Option<Instant>,
 }
 
 impl Migrations {
     pub(crate) fn of(machine: &Machine, members: &MemberClient) -> Migrations {
-        Migrations { machine: machine.clone(), members: members.clone(), released_at: None }
+        Migrations { machine: machine.clone(), members: members.clone(), asked_at: None }
     }
 
     /// Fails unless the leader may propose the migration of this version now.
@@ -74,19 +73,19 @@ impl Migrations {
             return Err(ProposeError::VersionNotReadable { version, by }.into());
         }
 
-        if self.released_at.is_none_or(|at| at.elapsed() > RELEASES_KEPT) {
-            let mut outdated = releases::outdated(lead, &self.members).await;
-            // A new cluster needs only a majority to create its tables.
-            outdated
-                .retain(|id| version > 1 || self.members.registry.reported_release(*id).is_some());
-            if !outdated.is_empty() {
-                let why = format!(
-                    "the members {outdated:?} are not known to run raft-core 0.2.0 or later; \
-                     start, upgrade or remove them"
-                );
-                return Err(Hindrance { outdated, ..Hindrance::new(why) });
-            }
-            self.released_at = Some(Instant::now());
+        let mut outdated = releases::last_known_outdated(lead, &self.members);
+        if self.asked_at.is_none_or(|at| at.elapsed() > ASKING_PAUSE) {
+            outdated = releases::outdated(lead, &self.members).await;
+            self.asked_at = Some(Instant::now());
+        }
+        // A new cluster needs only a majority to create its tables.
+        outdated.retain(|id| version > 1 || self.members.registry.reported_release(*id).is_some());
+        if !outdated.is_empty() {
+            let why = format!(
+                "the members {outdated:?} are not known to run raft-core 0.2.0 or later; start, \
+                 upgrade or remove them"
+            );
+            return Err(Hindrance { outdated, ..Hindrance::new(why) });
         }
 
         // This comes last, so that few commands can change the data before the proposal.

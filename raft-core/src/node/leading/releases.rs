@@ -23,7 +23,12 @@ pub(crate) async fn outdated(lead: &Lead, members: &MemberClient) -> Vec<NodeId>
     join_all(engine.other_members().into_iter().map(|id| members.hello(id, timeout))).await;
 
     // The members are listed again, because one may have been added meanwhile.
-    let mut others = engine.other_members();
+    last_known_outdated(lead, members)
+}
+
+/// Works like [`outdated`], but asks nobody.
+pub(crate) fn last_known_outdated(lead: &Lead, members: &MemberClient) -> Vec<NodeId> {
+    let mut others = lead.forward.engine.other_members();
     others.retain(|id| members.registry.reported_release(*id).is_none_or(|it| it < RELEASE_0_2));
     others
 }
