@@ -15,7 +15,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use raft_core::error::ProposeError;
-use raft_core::testing::{Environment, MemoryLogs, Network};
+use raft_core::internal::testing::{Environment, MemoryLogs};
+use raft_core::testing::Network;
 use raft_core::{Config, NodeBuilder};
 use telegraph_benches::{
     Bound, Cluster, Counter, Plan, Summary, Usage, at_once, is_measured, median,

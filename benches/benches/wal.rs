@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use raft_core::Config;
-use raft_core::testing::{Environment, LogPosition, LogStore, Record};
+use raft_core::internal::testing::{Environment, LogPosition, LogStore, Record};
 use raft_log::api::raft_log_writer::RaftLogWriter as _;
 use raft_log::{RaftLog, Types, chunked_wal};
 use telegraph_benches::{Bound, Summary, is_measured};

@@ -53,7 +53,6 @@ mod context;
 mod crypto;
 mod delivery;
 #[cfg(feature = "fuzzing")]
-#[doc(hidden)]
 pub mod fuzzing;
 mod listener;
 mod messenger;

@@ -8,6 +8,7 @@ use data_encoding::BASE32_NOPAD;
 use prost::Message as _;
 use sha2::{Digest as _, Sha256};
 
+/// Beginning of every link.
 pub const PREFIX: &str = "telegraph:invite/";
 /// Maximum number of addresses, and of fingerprints. Each can cost the reader a connection.
 pub const MAX_ENTRIES: usize = 8;
@@ -17,20 +18,28 @@ const CHECKSUM_BYTES: usize = 4;
 /// An operator's link has neither username nor key.
 #[derive(Clone, prost::Message)]
 pub struct Fields {
+    /// Name of the person who invites.
     #[prost(string, tag = "1")]
     pub username: String,
+    /// Key of their account.
     #[prost(bytes = "vec", tag = "2")]
     pub public_key: Vec<u8>,
+    /// Id of their cluster.
     #[prost(bytes = "vec", tag = "3")]
     pub cluster_id: Vec<u8>,
+    /// Addresses of its managers.
     #[prost(string, repeated, tag = "4")]
     pub managers: Vec<String>,
+    /// Fingerprints of its authorities.
     #[prost(bytes = "vec", repeated, tag = "5")]
     pub fingerprints: Vec<Vec<u8>>,
+    /// Number of its voters.
     #[prost(uint32, tag = "6")]
     pub voters: u32,
+    /// Code with which a new account may register.
     #[prost(string, optional, tag = "7")]
     pub code: Option<String>,
+    /// Version of the roster that the writer of the link knew.
     #[prost(uint64, tag = "8")]
     pub roster_version: u64,
 }

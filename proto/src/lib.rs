@@ -41,7 +41,6 @@ pub mod diagnosis;
 #[cfg(feature = "identity")]
 pub mod handover;
 #[cfg(feature = "rest")]
-#[doc(hidden)]
 pub mod invitation;
 #[cfg(feature = "identity")]
 pub mod key_log;

@@ -24,9 +24,8 @@ use crate::typed::shared::Shared;
 use crate::typed::state_machine::StateMachine;
 use crate::types::assembly::Assembly;
 use crate::types::formation_veto::FormationVeto;
-use crate::types::start_options::StartOptions;
 
-/// Builds a [`Config`] step by step and starts a node with it.
+/// Starts a node, with a [`Config`] that it is made from or builds step by step.
 ///
 /// Required are the data directory, the members (or an [`Assembly`]), and either
 /// [`tls`](NodeBuilder::tls) or [`allow_plaintext`](NodeBuilder::allow_plaintext). Everything else
@@ -39,8 +38,6 @@ pub struct NodeBuilder {
     listener: Option<TcpListener>,
     services: Routes,
     environment: Environment,
-    leader_priority: u8,
-    pub(crate) options: StartOptions,
 }
 
 impl Node {
@@ -63,8 +60,6 @@ impl From<Config> for NodeBuilder {
             listener: None,
             services: Routes::default(),
             environment: Environment::default(),
-            leader_priority: 0,
-            options: StartOptions::default(),
         }
     }
 }
@@ -126,11 +121,9 @@ impl NodeBuilder {
         self
     }
 
-    /// Refuses every caller whose certificate is not a member's. By default, another certificate of
-    /// the CA allows the calls of a [remote client](crate::guide::cluster#certificates). Without
-    /// TLS, this has no effect.
+    /// Sets [`Config::members_only`].
     pub fn members_only(mut self, members_only: bool) -> NodeBuilder {
-        self.options.members_only = members_only;
+        self.config.members_only = members_only;
         self
     }
 
@@ -143,6 +136,7 @@ impl NodeBuilder {
 
     /// Replaces the network, disk, clock and randomness of the node, for tests.
     #[cfg(feature = "testing")]
+    #[doc(hidden)]
     pub fn environment(mut self, environment: Environment) -> NodeBuilder {
         self.environment = environment;
         self
@@ -155,101 +149,66 @@ impl NodeBuilder {
         self
     }
 
-    /// Makes this member the [preferred leader](crate::guide::operations#preferred-leader) among
-    /// voters of a lower priority. The default is 0. Elections ignore it: their winner hands over.
+    /// Sets [`Config::leader_priority`].
     pub fn leader_priority(mut self, priority: u8) -> NodeBuilder {
-        self.leader_priority = priority;
+        self.config.leader_priority = priority;
         self
     }
 
-    /// Keeps this node a learner. Leaders refuse to promote it, and with an [`Assembly`] it only
-    /// joins a cluster that others have formed. A node that has a vote already keeps it, and
-    /// leaders of version 0.1.0 ignore the setting.
+    /// Sets [`Config::never_votes`].
     pub fn never_votes(mut self, never_votes: bool) -> NodeBuilder {
-        self.options.never_votes = never_votes;
+        self.config.never_votes = never_votes;
         self
     }
 
-    /// Proposes no wake-ups and sorts no tables, so that the copy of a backup keeps its state
-    /// while it is inspected.
-    #[doc(hidden)]
-    pub fn no_timers(mut self) -> NodeBuilder {
-        self.options.no_timers = true;
-        self
-    }
-
-    /// Lifts this node's [fence](crate::guide::operations#diverged-replicas), and lets it take no
-    /// new one while it runs. **A replica that differs from the others then gives wrong answers,
-    /// and can pass its state on to new members.**
+    /// Sets [`Config::no_fence`]. **A replica that differs then gives wrong answers.**
     pub fn no_fence(mut self, no_fence: bool) -> NodeBuilder {
-        self.options.no_fence = no_fence;
+        self.config.no_fence = no_fence;
         self
     }
 
-    /// Declares that the application looks at its own store only after [`Node::wait_for_read`] or
-    /// [`Node::applied`], and that nobody waits for a side effect of `apply`. A state in memory and
-    /// tables are always treated in this way.
-    ///
-    /// Until somebody first reads, subscribes or watches the status on this node, it then needs
-    /// fewer messages as a follower, and may apply the last of frequent commands 10 ms late.
+    /// Sets [`Config::reads_through_node`].
     pub fn reads_through_node(mut self, reads_through_node: bool) -> NodeBuilder {
-        self.options.reads_through_node = reads_through_node;
+        self.config.reads_through_node = reads_through_node;
         self
     }
 
-    /// Starts although this build [replies differently](crate::error::ChangedReply) to commands up
-    /// to a position. **Results that callers were told then change.** The environment variable
-    /// `RAFT_ACCEPT_CHANGED_REPLIES` does the same without a new build, and
-    /// `RAFT_ACCEPT_CHANGED_BUILDS` covers
-    /// [a whole rollout](crate::guide::evolution#if-a-build-is-refused).
+    /// Sets [`Config::accept_changed_replies`]. **Results that callers were told then change.**
     pub fn accept_changed_replies(mut self, upto: Position) -> NodeBuilder {
-        self.options.accept_changed_replies.upto = Some(upto);
+        self.config.accept_changed_replies = Some(upto);
         self
     }
 
-    /// Keeps a new cluster from forming while `veto` returns a reason, for example because backups
-    /// show that the service has had data. The node still joins a cluster that exists.
-    ///
-    /// The other new nodes that reach this one wait too, unless they are older than 0.1.2. All
-    /// report the reason in [`Node::waiting_for`]. `veto` may block, and is called several times a
-    /// second until the node has a cluster.
+    /// Sets [`Config::veto_formation`]. `veto` is the function of [`FormationVeto::new`].
     pub fn veto_formation(
         mut self,
         veto: impl Fn() -> Option<String> + Send + Sync + 'static,
     ) -> NodeBuilder {
-        self.options.veto_formation = Some(FormationVeto(Arc::new(veto)));
+        self.config.veto_formation = Some(FormationVeto::new(veto));
         self
     }
 
-    /// Allows commands and queries to be [nested](crate::guide::types#nesting) more deeply than the
-    /// default of 256 levels. A lower value has no effect. The leader decides for commands, so give
-    /// all members the same value.
+    /// Sets [`Config::max_nesting`].
     pub fn max_nesting(mut self, levels: u32) -> NodeBuilder {
-        self.options.max_nesting = levels.max(StartOptions::default().max_nesting);
+        self.config.max_nesting = levels;
         self
     }
 
-    /// Allows more streams of queries on one connection than the default of 32, for clients that
-    /// open one for each query. A lower value has no effect. Each stream whose client does not read
-    /// can hold one more answer in memory.
+    /// Sets [`Config::max_query_streams`].
     pub fn max_query_streams(mut self, streams: u16) -> NodeBuilder {
-        self.options.max_query_streams = streams.max(StartOptions::default().max_query_streams);
+        self.config.max_query_streams = streams;
         self
     }
 
-    /// Keeps at least this much of the log behind the newest snapshot, so that
-    /// [subscribers](crate::guide::guarantees#subscriptions) can resume after a longer absence. By
-    /// default, only [`Config::keep_entries`] applies. A low disk overrides both.
+    /// Sets [`Config::keep_log_bytes`].
     pub fn keep_log_bytes(mut self, bytes: u64) -> NodeBuilder {
-        self.options.keep_log_bytes = bytes;
+        self.config.keep_log_bytes = bytes;
         self
     }
 
-    /// Limits the replies that a typed service keeps on disk for the commands in its log; default
-    /// 256 MB. Each takes 25 bytes more than its encoding, and they are removed in files of about
-    /// 1 MiB. A low disk lowers the limit to 1 MiB. Zero stores none, and removes those on disk.
+    /// Sets [`Config::keep_reply_bytes`].
     pub fn keep_reply_bytes(mut self, bytes: u64) -> NodeBuilder {
-        self.options.keep_reply_bytes = bytes;
+        self.config.keep_reply_bytes = bytes;
         self
     }
 
@@ -306,23 +265,13 @@ impl NodeBuilder {
     /// Starts the node with a state machine that stores its own state; otherwise like
     /// [`start`](NodeBuilder::start).
     pub async fn start_on_disk(self, machine: impl OnDiskStateMachine) -> Result<Node, StartError> {
-        let NodeBuilder {
-            mut config,
-            listener,
-            services,
-            mut environment,
-            leader_priority,
-            options,
-        } = self;
+        let NodeBuilder { mut config, listener, services, mut environment } = self;
         if let Some(listener) = listener {
             let listening = BoundListener::new(listener)
                 .map_err(|source| StartError::Bind { address: config.listen, source })?;
             config.listen = listening.address();
             environment.transport = Arc::new(listening);
         }
-        let node =
-            Node::start_as(config, Box::new(machine), services, environment, options).await?;
-        node.set_leader_priority(leader_priority);
-        Ok(node)
+        Node::start(config, Box::new(machine), services, environment).await
     }
 }

@@ -5,12 +5,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use raft_core_wire::limits::ENTRY_BYTES;
+use raft_core_wire::limits::{ENTRY_BYTES, NESTING_LEVELS};
 use raft_core_wire::member::{ClusterId, Member, NodeId};
+use raft_core_wire::position::Position;
 use raft_core_wire::tls::Tls;
 use thiserror::Error;
+use tokio::sync::watch;
 
 use crate::types::assembly::Assembly;
+use crate::types::formation_veto::FormationVeto;
 
 /// Upper bound for `max_entry_bytes` and `max_append_bytes`, in bytes (8 MiB). An entry is one
 /// command, and many entries share one append request and one write group.
@@ -27,7 +30,11 @@ const DEFAULT_ROUND_TRIP: Duration = Duration::from_millis(150);
 /// Advised values are multiples of this many milliseconds.
 const ADVICE_STEP_MS: u128 = 50;
 
-/// Configuration of a node.
+/// Number of streams of queries that a connection may always have.
+pub(crate) const QUERY_STREAMS: u16 = 32;
+
+/// All settings of a node. [`NodeBuilder::from`](crate::NodeBuilder) starts one with them. Releases
+/// add fields, so end a literal with `..Config::default()`.
 ///
 /// `node_id`, `data_dir` and `members` have no useful default. `tls` is required unless
 /// `allow_plaintext` is set.
@@ -51,6 +58,10 @@ pub struct Config {
     /// Allows members to communicate without TLS. Anyone who can reach the port can then write to
     /// the cluster.
     pub allow_plaintext: bool,
+    /// Refuses every caller whose certificate is not a member's. By default, another certificate of
+    /// the CA allows the calls of a [remote client](crate::guide::cluster#certificates). Without
+    /// TLS, this has no effect.
+    pub members_only: bool,
 
     /// Interval between the leader's heartbeats; default 100 ms. Shorter than
     /// `election_timeout_min` (paper §5.6). The node shortens it to a third of
@@ -86,6 +97,13 @@ pub struct Config {
 
     /// Maximum size of a command, in bytes; default 1 MiB.
     pub max_entry_bytes: usize,
+    /// Number of levels to which commands and queries may be [nested](crate::guide::types#nesting);
+    /// default 256. A lower value has no effect. The leader decides for commands, so give all
+    /// members the same value.
+    pub max_nesting: u32,
+    /// Maximum number of streams of queries on one connection; default 32. A lower value has no
+    /// effect. Each stream whose client does not read can hold one more answer in memory.
+    pub max_query_streams: u16,
     /// Maximum size of the entries in one append request, in bytes; default 1 MiB. A single larger
     /// entry is still sent.
     pub max_append_bytes: usize,
@@ -130,6 +148,15 @@ pub struct Config {
     /// can catch up without one; default 10,000. Of large entries, fewer are kept: the newest that
     /// make up one to two times `snapshot_after_bytes`. On a low disk, none may be kept.
     pub keep_entries: u64,
+    /// Size of the log that is kept behind the newest snapshot at least, in bytes, so that
+    /// [subscribers](crate::guide::guarantees#subscriptions) can resume after a longer absence. The
+    /// default is 0, with which only `keep_entries` applies. A low disk overrides both.
+    pub keep_log_bytes: u64,
+    /// Maximum size of the replies that a typed service keeps on disk for the commands in its log;
+    /// default 256 MB. Each takes 25 bytes more than its encoding, and they are removed in files of
+    /// about 1 MiB. A low disk lowers the limit to 1 MiB. Zero stores none, and removes those on
+    /// disk.
+    pub keep_reply_bytes: u64,
     /// Free space on the file system of the data directory, in bytes, below which a leader rejects
     /// commands; default 1 GiB, which is more than a second of writing at full speed. 0 disables
     /// the check.
@@ -163,6 +190,51 @@ pub struct Config {
     /// Time for which a learner must stay within `promote_max_lag` without interruption before it
     /// is promoted; default 10 s. A learner that keeps up only briefly would delay commits later.
     pub promote_after: Duration,
+    /// Makes this member the [preferred leader](crate::guide::operations#preferred-leader) among
+    /// voters of a lower priority; default 0. Elections ignore it: their winner hands over.
+    pub leader_priority: u8,
+    /// Keeps this node a learner. Leaders refuse to promote it, and with an [`Assembly`] it only
+    /// joins a cluster that others have formed. A node that has a vote already keeps it.
+    pub never_votes: bool,
+    /// Keeps a new cluster from forming while it gives a reason; default `None`.
+    pub veto_formation: Option<FormationVeto>,
+
+    /// Lifts this node's [fence](crate::guide::operations#diverged-replicas), and lets it take no
+    /// new one while it runs. **A replica that differs from the others then gives wrong answers,
+    /// and can pass its state on to new members.**
+    pub no_fence: bool,
+    /// Position up to which this build may [reply differently](crate::error::ChangedReply) to
+    /// commands; default `None`. **Results that callers were told then change.** The environment
+    /// variable `RAFT_ACCEPT_CHANGED_REPLIES` does the same without a new build, and
+    /// `RAFT_ACCEPT_CHANGED_BUILDS` covers
+    /// [a whole rollout](crate::guide::evolution#if-a-build-is-refused).
+    pub accept_changed_replies: Option<Position>,
+    /// Declares that the application looks at its own store only after
+    /// [`Node::wait_for_read`](crate::Node::wait_for_read) or
+    /// [`Node::applied`](crate::Node::applied), and that nobody waits for a side effect of `apply`.
+    /// A state in memory and tables are always treated in this way.
+    ///
+    /// Until somebody first reads, subscribes or watches the status on this node, it then needs
+    /// fewer messages as a follower, and may apply the last of frequent commands 10 ms late.
+    pub reads_through_node: bool,
+
+    /// Settings for this project's own tools and tests.
+    #[doc(hidden)]
+    pub internal: InternalSettings,
+}
+
+/// Settings that no service needs.
+#[derive(Clone, Debug, Default)]
+pub struct InternalSettings {
+    /// Proposes no wake-ups and sorts no tables, so that the copy of a backup keeps its state while
+    /// it is inspected.
+    pub no_timers: bool,
+    /// Founds a cluster like one from before 0.1.2.
+    pub keep_old_rules: bool,
+    /// Begins at term 1 instead of the time, which makes positions short and repeatable.
+    pub(crate) terms_from_one: bool,
+    /// Makes the state machine take so long for each entry.
+    pub(crate) apply_time: Option<watch::Receiver<Duration>>,
 }
 
 impl Default for Config {
@@ -175,6 +247,7 @@ impl Default for Config {
             assembly: None,
             tls: None,
             allow_plaintext: false,
+            members_only: false,
             heartbeat_interval: Duration::from_millis(100),
             election_timeout_min: Duration::from_millis(120),
             election_timeout_max: Duration::from_millis(350),
@@ -184,6 +257,8 @@ impl Default for Config {
             max_handshakes: 256,
             snapshot_stall_timeout: Duration::from_secs(10),
             max_entry_bytes: ENTRY_BYTES,
+            max_nesting: NESTING_LEVELS,
+            max_query_streams: QUERY_STREAMS,
             max_append_bytes: 1 << 20,
             append_window: 128,
             max_pending_proposals: 16_384,
@@ -193,6 +268,8 @@ impl Default for Config {
             snapshot_after_bytes: 64 << 20,
             snapshot_share_percent: 25,
             keep_entries: 10_000,
+            keep_log_bytes: 0,
+            keep_reply_bytes: 256_000_000,
             low_disk_bytes: 1 << 30,
             low_disk_percent: 5,
             disk_check: true,
@@ -201,6 +278,13 @@ impl Default for Config {
             cluster_id: None,
             promote_max_lag: 1000,
             promote_after: Duration::from_secs(10),
+            leader_priority: 0,
+            never_votes: false,
+            veto_formation: None,
+            no_fence: false,
+            accept_changed_replies: None,
+            reads_through_node: false,
+            internal: InternalSettings::default(),
         }
     }
 }

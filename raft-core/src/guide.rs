@@ -102,7 +102,7 @@ pub mod queries {}
 /// [Position]: crate::Position
 /// [StateMachine::next_wake_up]: crate::StateMachine::next_wake_up
 /// [TypedNode::read_long]: crate::TypedNode::read_long
-/// [TypedNode::subscribe]: crate::TypedNode::subscribe
+/// [Handle::subscribe]: crate::command::Handle::subscribe
 /// [evolution]: crate::guide::evolution
 /// [leader::Timers]: crate::leader::Timers
 /// [log-time]: crate::guide::guarantees#log-time

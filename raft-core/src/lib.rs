@@ -96,7 +96,7 @@
 //! | try a node, or run one outside Unix | [`Node::builder`], as above |
 //! | bring existing data along | [`import`] |
 //! | write, so that the caller can retry | [`propose_request`](command::Handle::propose_request) |
-//! | write what does no harm twice | [`propose`](TypedNode::propose) |
+//! | write what does no harm twice | [`propose`](command::Handle::propose) |
 //! | read a state in memory or on tables | [`read`](TypedNode::read) |
 //! | read a store of your own | [`Node::wait_for_read`], and then the store |
 //! | answer a readiness probe | [`Node::readiness`] |
@@ -132,9 +132,9 @@
 //! | in an SQLite database | `SqliteMachine` of the crate `raft-core-sqlite` | its `Store::start` |
 //! | on disk, in a store of your own | [`OnDiskStateMachine`] | [`NodeBuilder::start_on_disk`] |
 //!
-//! A state in memory gives you a [`TypedNode`]. [`TypedNode::node`] returns the underlying
-//! [`Node`], which manages membership, leadership and snapshots. With an [`OnDiskStateMachine`],
-//! you use the [`Node`] directly. [`Config`] and [`NodeBuilder`] have the settings.
+//! A state in memory gives you a [`TypedNode`]. Its [`node`](command::Handle::node) is the
+//! underlying [`Node`], which manages membership, leadership and snapshots. With an
+//! [`OnDiskStateMachine`], you use the [`Node`] directly. [`Config`] has all settings.
 //!
 //! # Limits
 //!
@@ -172,10 +172,11 @@ mod consensus;
 pub mod error;
 mod formation;
 #[cfg(feature = "fuzzing")]
-#[doc(hidden)]
-pub mod fuzzing;
+mod fuzzing;
 pub mod guide;
 mod identity;
+#[doc(hidden)]
+pub mod internal;
 pub mod membership;
 mod node;
 mod proposals;

@@ -17,6 +17,7 @@ pub use raft_core_net::discovery;
 pub use raft_core_wire::member::{ClusterId, Member, NodeId, cluster_id};
 
 pub use crate::types::assembly::Assembly;
+pub use crate::types::formation_veto::FormationVeto;
 pub use crate::types::membership::{MemberRecord, Members, QuorumHealth, UniqueField};
 pub use crate::types::readiness::Readiness;
 pub use crate::types::status::Role;

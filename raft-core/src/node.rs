@@ -51,6 +51,7 @@ mod upgrade;
 mod tests;
 
 use std::net::SocketAddr;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -77,7 +78,6 @@ use crate::state_machine::OnDiskStateMachine;
 use crate::telemetry::event::Event;
 use crate::telemetry::metrics::labels::PeerLabels;
 use crate::telemetry::metrics::node_page::{self, PageInput};
-use crate::types::start_options::StartOptions;
 use crate::types::status::Status;
 
 /// A running member of a cluster. The handle is cheap to clone; dropping the last clone halts the
@@ -85,37 +85,30 @@ use crate::types::status::Status;
 ///
 /// # Methods by task
 ///
-/// - **Start a node:** [`Node::builder`], [`Node::assemble`], [`Node::start`]
+/// - **Start a node:** [`Node::builder`], [`Node::assemble`]
 /// - **Form a cluster:** [`Node::bootstrap`], [`Node::waiting_for`], [`Node::release_promise`]
-/// - **Write:** [`Node::propose`], [`Node::propose_batch`], [`Node::propose_stream`],
-///   [`Node::propose_in_term`]
+/// - **Write:** [`Node::propose`], [`Node::propose_batch`], [`Node::propose_stream`]
 /// - **Retry a write safely:** [`Node::propose_request`], [`Node::propose_once`],
 ///   [`Node::try_propose_once`], [`Node::open_session`], [`Node::open_session_as`],
 ///   [`Node::resume_session`], [`Node::set_key_limits`], [`Node::key_limits`],
 ///   [`Node::position_of_forgotten_reply`]
-/// - **Read:** [`Node::wait_for_read`], [`Node::query`], [`Node::applied`]
-/// - **Follow applied commands:** [`Node::subscribe`], [`Node::command_at`]
-/// - **Change the membership:** [`Node::add_learner`], [`Node::promote`], [`Node::replace`],
-///   [`Node::remove`], [`Node::quorum_after`]
-/// - **Inspect the members:** [`Node::members`], [`Node::own_member`], [`Node::lag`],
-///   [`Node::silence`], [`Node::is_replaced`], [`Node::refusals`]
+/// - **Read:** [`Node::wait_for_read`], [`Node::query`], [`Node::applied`], [`Node::subscribe`]
+/// - **Manage the members:** [`Node::members`], [`Node::add_learner`], [`Node::promote`],
+///   [`Node::replace`], [`Node::remove`]
 /// - **Work with the leader:** [`Node::while_leading`], [`Node::transfer_leadership`],
-///   [`Node::set_leader_priority`], [`Node::reaches_leader`], [`Node::blocked_timers`]
+///   [`Node::set_leader_priority`], [`Node::blocked_timers`]
 /// - **Take snapshots and backups:** [`Node::take_snapshot`], [`Node::begin_fresh_backup`],
-///   [`Node::begin_backup`], [`Node::backup`], [`Node::owns_backup`]
-/// - **Answer a probe:** [`Node::readiness`]; its parts include [`Node::predecessor`] and
-///   [`Node::awaited_voters`]
+///   [`Node::begin_backup`], [`Node::backup`]
+/// - **Answer a probe:** [`Node::readiness`], [`Node::awaited_voters`]
 /// - **Monitor:** [`Node::status`], [`Node::watch_status`], [`Node::events`], [`Node::metrics`],
-///   [`Node::metric_families`], [`Node::storage_health`], [`Node::free_bytes`],
-///   [`Node::certificate_expiry`], [`Node::is_fenced`], [`Node::fence_reason`],
-///   [`Node::task_errors`], [`Node::build_id`]
+///   [`Node::metric_families`], [`Node::storage_health`], [`Node::fence_reason`],
+///   [`Node::task_errors`]
 /// - **Check clocks and latency:** [`Node::log_time`], [`Node::accept_clock`],
-///   [`Node::round_trips`], [`Node::max_round_trip`], [`Node::advised_round_trip`]
-/// - **Identify the node:** [`Node::cluster_id`], [`Node::lineage_id`], [`Node::incarnation`],
-///   [`Node::knows`], [`Node::signing_key`], [`Node::sign`]
+///   [`Node::advised_round_trip`]
+/// - **Identify the cluster:** [`Node::cluster_id`], [`Node::lineage_id`]
 /// - **Connect your own services:** [`Node::channel`], [`Node::local_addr`], [`Node::watch_tls`]
-/// - **Finish an upgrade:** [`Node::finish_upgrade`], [`Node::is_upgrade_finished`],
-///   [`Node::enable_strict_mode`], [`Node::stored_versions`]
+/// - **Finish an upgrade:** [`Node::finish_upgrade`], [`Node::enable_strict_mode`],
+///   [`Node::stored_versions`]
 /// - **Stop:** [`Node::shutdown`], [`Node::shutdown_within`], [`Node::halt`], [`Node::stopped`]
 #[doc(alias("Raft", "RawNode", "NodeHost"))]
 #[derive(Clone, Debug)]
@@ -123,41 +116,24 @@ pub struct Node {
     running: Arc<Running>,
 }
 
+/// The calls of a node that only this project's crates and tests make. Each is in the file of its
+/// topic.
+#[derive(Clone, Copy, Debug)]
+pub struct NodeInternals<'a>(&'a Node);
+
 impl Node {
     /// Starts a member: opens its data directory, brings the state machine in line with the log,
-    /// listens and joins consensus. [`NodeBuilder`](crate::NodeBuilder) does the same step by step.
-    ///
-    /// Must be called within a tokio runtime with time and network enabled. On an error, nothing of
-    /// the node is left running.
-    pub async fn start(
-        config: Config,
-        machine: impl OnDiskStateMachine,
-    ) -> Result<Node, StartError> {
-        Node::start_with(config, Box::new(machine), Routes::default(), Environment::default()).await
-    }
-
-    /// [`Node::start`] with the application's own gRPC services and a given [`Environment`].
+    /// listens and joins consensus. On an error, nothing of the node is left running.
     ///
     /// It is neither generic nor `async`, so that it is compiled once, and not for each machine.
-    pub(crate) fn start_with(
+    pub(crate) fn start(
         config: Config,
         machine: Box<dyn OnDiskStateMachine>,
         services: Routes,
         environment: Environment,
-    ) -> BoxFuture<'static, Result<Node, StartError>> {
-        Node::start_as(config, machine, services, environment, StartOptions::default())
-    }
-
-    /// [`Node::start_with`], with the further settings of a builder.
-    pub(crate) fn start_as(
-        config: Config,
-        machine: Box<dyn OnDiskStateMachine>,
-        services: Routes,
-        environment: Environment,
-        options: StartOptions,
     ) -> BoxFuture<'static, Result<Node, StartError>> {
         Box::pin(async move {
-            let started = start::start(config, machine, services, environment, options);
+            let started = start::start(config, machine, services, environment);
             let running = Box::pin(started.instrument(tasks::node_span())).await?;
             Ok(Node { running: Arc::new(running) })
         })
@@ -262,48 +238,6 @@ impl Node {
         self.running.observer.events.listen()
     }
 
-    /// Members that currently refuse this node, with their reasons; empty in normal operation.
-    #[must_use]
-    pub fn refusals(&self) -> Vec<(NodeId, String)> {
-        self.running.members.refusals.all()
-    }
-
-    /// Returns `true` if the leader known to this node, possibly the node itself, answers its
-    /// calls and has a quorum. False while there is no leader. A node that receives heartbeats but
-    /// cannot call the leader cannot forward proposals.
-    #[must_use]
-    pub fn reaches_leader(&self) -> bool {
-        let reached = self.running.observer.reached_leader.load(Ordering::Relaxed);
-        self.running.status.borrow().leader == Some(reached)
-    }
-
-    /// Random id of this node's data directory, 16 bytes. A directory that was wiped and created
-    /// anew has another one.
-    #[must_use]
-    pub fn incarnation(&self) -> [u8; 16] {
-        self.running.members.registry.identity().incarnation
-    }
-
-    /// Ed25519 public key of this node's data directory, as in its record in the membership.
-    #[must_use]
-    pub fn signing_key(&self) -> [u8; 32] {
-        self.running.signing_key.public().unwrap_or_default()
-    }
-
-    /// Signs a message with the [key](Node::signing_key) of this node. Begin each kind of message
-    /// with a label of its own. Labels that begin with `raft-core/` are reserved.
-    #[must_use]
-    pub fn sign(&self, message: &[u8]) -> [u8; 64] {
-        self.running.signing_key.sign(message)
-    }
-
-    /// Returns `true` if `id` is a member with this `incarnation`. The application's own calls
-    /// between nodes should carry both and be checked like this, as consensus calls are.
-    #[must_use]
-    pub fn knows(&self, id: NodeId, incarnation: &[u8]) -> bool {
-        self.running.members.registry.is_listed_as(id, incarnation)
-    }
-
     /// Shared connection for the application's own calls to another member, mutually authenticated
     /// if TLS is on. `None` for an unknown node and for this node itself.
     #[must_use]
@@ -335,24 +269,6 @@ impl Node {
     #[must_use]
     pub fn local_addr(&self) -> SocketAddr {
         self.running.address
-    }
-
-    /// This node as it describes itself to the other members.
-    #[must_use]
-    pub fn own_member(&self) -> Member {
-        self.running.members.registry.own().member.clone()
-    }
-
-    /// Free space on the file system of the data directory, in bytes, measured every second.
-    #[must_use]
-    pub fn free_bytes(&self) -> u64 {
-        self.running.observer.low_disk.space().free_bytes
-    }
-
-    /// Time since 1970 at which this node's certificate expires; `None` without TLS.
-    #[must_use]
-    pub fn certificate_expiry(&self) -> Option<Duration> {
-        self.running.observer.metrics.certificate_until.get()
     }
 
     /// Watches the credentials in use; `None` without TLS. They are those of the configuration, or
@@ -415,6 +331,13 @@ impl Node {
         }
     }
 
+    /// Returns the calls that are no part of the API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn internal(&self) -> NodeInternals<'_> {
+        NodeInternals(self)
+    }
+
     async fn ordered(&self, order: StopRequest) -> StopReason {
         // If the channel is full, another order came first; if it is closed, the node is already
         // stopping.
@@ -427,11 +350,81 @@ impl Node {
     }
 }
 
+impl NodeInternals<'_> {
+    /// Members that currently refuse this node, with their reasons; empty in normal operation.
+    #[must_use]
+    pub fn refusals(self) -> Vec<(NodeId, String)> {
+        self.running.members.refusals.all()
+    }
+
+    /// Returns `true` if the leader known to this node, possibly the node itself, answers its
+    /// calls and has a quorum. False while there is no leader. A node that receives heartbeats but
+    /// cannot call the leader cannot forward proposals.
+    #[must_use]
+    pub fn reaches_leader(self) -> bool {
+        let reached = self.running.observer.reached_leader.load(Ordering::Relaxed);
+        self.running.status.borrow().leader == Some(reached)
+    }
+
+    /// Random id of this node's data directory, 16 bytes. A directory that was wiped and created
+    /// anew has another one.
+    #[must_use]
+    pub fn incarnation(self) -> [u8; 16] {
+        self.running.members.registry.identity().incarnation
+    }
+
+    /// Ed25519 public key of this node's data directory, as in its record in the membership.
+    #[must_use]
+    pub fn signing_key(self) -> [u8; 32] {
+        self.running.signing_key.public().unwrap_or_default()
+    }
+
+    /// Signs a message with the [key](Self::signing_key) of this node. Begin each kind of message
+    /// with a label of its own. Labels that begin with `raft-core/` are reserved.
+    #[must_use]
+    pub fn sign(self, message: &[u8]) -> [u8; 64] {
+        self.running.signing_key.sign(message)
+    }
+
+    /// Returns `true` if `id` is a member with this `incarnation`. The application's own calls
+    /// between nodes should carry both and be checked like this, as consensus calls are.
+    #[must_use]
+    pub fn knows(self, id: NodeId, incarnation: &[u8]) -> bool {
+        self.running.members.registry.is_listed_as(id, incarnation)
+    }
+
+    /// This node as it describes itself to the other members.
+    #[must_use]
+    pub fn own_member(self) -> Member {
+        self.running.members.registry.own().member.clone()
+    }
+
+    /// Free space on the file system of the data directory, in bytes, measured every second.
+    #[must_use]
+    pub fn free_bytes(self) -> u64 {
+        self.running.observer.low_disk.space().free_bytes
+    }
+
+    /// Time since 1970 at which this node's certificate expires; `None` without TLS.
+    #[must_use]
+    pub fn certificate_expiry(self) -> Option<Duration> {
+        self.running.observer.metrics.certificate_until.get()
+    }
+}
+
 fn ids_and_addresses(members: &[Member]) -> Vec<(NodeId, &str)> {
     let mut ids_and_addresses: Vec<_> =
         members.iter().map(|m| (m.id, m.address.as_str())).collect();
     ids_and_addresses.sort_unstable();
     ids_and_addresses
+}
+
+impl Deref for NodeInternals<'_> {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        self.0
+    }
 }
 
 impl AsRef<Node> for Node {

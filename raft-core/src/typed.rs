@@ -5,7 +5,7 @@
 //!   [`OnDiskStateMachine`](crate::state_machine::OnDiskStateMachine); `shared.rs` keeps the
 //!   state, and `image.rs` writes and checks its snapshots.
 //! - `protocol.rs`, `handle.rs`, `session.rs`, `lead_handle.rs`, `subscription.rs`: the calls that
-//!   also serve tables on disk. `proposals.rs` and `lead.rs` offer them for a state in memory.
+//!   also serve tables on disk. `lead.rs` adds reads of a state in memory to a leader's task.
 //! - `import.rs`: turns such a state, or a store, into a backup.
 //!
 //! May use `consensus`, `error`, `node`, `reads`, `runtime`, `state_machine`, `storage`,
@@ -17,7 +17,6 @@ mod image;
 pub(crate) mod import;
 pub(crate) mod lead;
 pub(crate) mod lead_handle;
-mod proposals;
 pub(crate) mod protocol;
 pub(crate) mod queries;
 pub(crate) mod session;
@@ -34,7 +33,6 @@ use std::{fmt, io};
 use raft_core_wire::answer::Answer;
 use raft_core_wire::position::Position;
 use raft_core_wire::rpc::propose::deadline;
-use raft_core_wire::schema::Schema;
 use raft_core_wire::stop_reason::StopReason;
 use tokio::time::timeout_at;
 
@@ -45,15 +43,15 @@ use crate::telemetry::event::Event;
 use crate::typed::handle::Handle;
 use crate::typed::shared::Shared;
 use crate::typed::state_machine::StateMachine;
-use crate::typed::subscription::TypedSubscription;
 use crate::types::read_level::ReadLevel;
 use crate::types::status::Status;
 
 /// Handle of a running member, with typed commands, replies and state. Cheap to clone. The node
 /// halts when the last handle is dropped.
 ///
-/// Created by [`NodeBuilder::start`](crate::NodeBuilder::start). Operations that do not depend on
-/// the types are on the underlying [`node`](TypedNode::node).
+/// Created by [`NodeBuilder::start`](crate::NodeBuilder::start). It dereferences to a [`Handle`],
+/// which has the proposals, sessions and subscriptions. Operations that do not depend on the types
+/// are on the underlying [`node`](Handle::node).
 pub struct TypedNode<M> {
     handle: Handle<M>,
     state: Shared<M>,
@@ -140,32 +138,6 @@ impl<M: StateMachine> TypedNode<M> {
         });
         let seen = seen.await.unwrap_or(Ok(None)).unwrap_or_else(|panic| resume_unwind(panic));
         self.answer(at_least, seen).await
-    }
-
-    /// Subscribes to commands as this node applies them, like [`Node::subscribe`], but with typed
-    /// commands and replies. Starts after `from`, the position of the last command seen on any
-    /// member, or with the next command applied.
-    ///
-    /// If the log no longer contains the next commands, read the state and subscribe again from the
-    /// position of that answer. The state includes every command up to that position and none after
-    /// it ([`recipes`](crate::guide::recipes)).
-    #[must_use]
-    pub fn subscribe(&self, from: Option<Position>) -> TypedSubscription<M> {
-        self.handle.subscribe(from)
-    }
-
-    /// Returns the underlying node, for membership, events, metrics, snapshots and everything else
-    /// that is not typed.
-    #[must_use]
-    pub fn node(&self) -> &Node {
-        &self.handle.node
-    }
-
-    /// Returns the description of the types, which lists their unchecked parts; `None` without
-    /// [`CHECKS_TYPES`](StateMachine::CHECKS_TYPES).
-    #[must_use]
-    pub fn schema(&self) -> Option<&Schema> {
-        self.handle.schema()
     }
 
     /// Returns the current status of the node.

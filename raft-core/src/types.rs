@@ -29,7 +29,6 @@ pub(crate) mod query_error;
 pub(crate) mod read_level;
 pub(crate) mod readiness;
 pub(crate) mod rejection;
-pub(crate) mod start_options;
 pub(crate) mod status;
 pub(crate) mod store_disk;
 pub(crate) mod strict_mode;

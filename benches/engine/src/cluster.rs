@@ -13,9 +13,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raft_core::error::StartError;
+use raft_core::internal::testing::{Environment, MemoryLogs};
 use raft_core::membership::{Member, NodeId, cluster_id};
 use raft_core::state_machine::OnDiskStateMachine;
-use raft_core::testing::{Environment, MemoryLogs};
 use raft_core::{Config, Node, NodeBuilder, Tls};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use telegraph_test_support::free_address;
@@ -219,7 +219,7 @@ async fn start_counter(config: Config, services: Routes) -> Result<Node, StartEr
 ///
 /// # Errors
 ///
-/// As [`Node::start`].
+/// As [`raft_core::NodeBuilder::start_on_disk`].
 pub async fn start_counter_in_memory(config: Config, services: Routes) -> Result<Node, StartError> {
     let logs = Arc::new(MemoryLogs::default());
     let environment = Environment { logs, ..Environment::default() };

@@ -20,7 +20,7 @@ use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::text::help;
 use telegraph_interface::text::language::{Language, phrase};
 use telegraph_interface::text::time::parse_date;
-use telegraph_sdk::error::EXIT_CODES;
+use telegraph_sdk::internal::exit_code::EXIT_CODES;
 use telegraph_sdk::options::Options;
 
 use crate::cli::remote::BrowsersAction;

@@ -37,9 +37,10 @@ use telegraph_interface::text::language::{Language, Phrase, phrase, t};
 use telegraph_interface::text::time::utc_note;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
-use telegraph_sdk::error::{self, ClientError};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::exit_code;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::options::Options;
-use telegraph_sdk::profile::Profile;
 
 use crate::cli::remote::PREVIEW_ARGUMENT;
 use crate::cli::safekeeping::{Deletion, Safekeeping};
@@ -169,7 +170,11 @@ async fn unlocked(global: &Global, options: Options) -> Result<Client, CommandEr
     let password = password(global.password_file.as_deref())?;
     client.unlock(&password).await?;
     // After a failure, no heartbeat follows that would report a new authority.
-    let taken = client.take_back(&password).await.inspect_err(|_| drop(Warnings::of(&client)))?;
+    let taken = client
+        .internal()
+        .take_back(&password)
+        .await
+        .inspect_err(|_| drop(Warnings::of(&client)))?;
     if let Some(why) = taken {
         output::note(&t!("ui-taken-back", why));
     }
@@ -178,7 +183,7 @@ async fn unlocked(global: &Global, options: Options) -> Result<Client, CommandEr
 
 /// Copies the events of the running program to stdout, until either side ends.
 async fn print_events(profile: &Path, after: Option<u64>) -> Result<u8, CommandError> {
-    let ended = || CommandError::new(error::TEMPORARY, phrase!("error-no-events"));
+    let ended = || CommandError::new(exit_code::TEMPORARY, phrase!("error-no-events"));
     let (reply, mut events) =
         control::send_request(profile, &Subscribe { after }.into()).await.map_err(|_| ended())?;
     reply?.print(true)?;

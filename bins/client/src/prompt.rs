@@ -138,7 +138,7 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
     prompt.mark_shown_at_exit().await;
     if matches!(ended, Ok(ExitReason::Requested)) {
         stop.run_until_cancelled(prompt.finish_long_tasks()).await;
-        let limit = client.managers().distance().extend(QUIT_TIMEOUT);
+        let limit = client.managers().internal().distance().extend(QUIT_TIMEOUT);
         tokio::select! {
             () = stop.cancelled() => {}
             () = prompt.finish_tasks(limit) => prompt.await_delivery().await,

@@ -64,25 +64,22 @@ impl RelayKey {
         self.0.verifying_key().into()
     }
 
-    #[doc(hidden)]
+    /// Creates the key from its secret bytes.
     pub fn from_secret(secret: &[u8; 32]) -> Self {
         Self(SigningKey::from_bytes(secret))
     }
 
     /// Signs and encodes a pass.
-    #[doc(hidden)]
     pub fn issue(&self, pass: &Pass) -> Vec<u8> {
         pass::sign(pass.encode(), &self.0)
     }
 
     /// Returns the identity for TLS. Fails only by a bug.
-    #[doc(hidden)]
     pub fn identity(&self) -> io::Result<Identity> {
         Identity::new(&to_pkcs8(self.0.as_bytes()), self.public_key()).map_err(io::Error::other)
     }
 
     /// Returns a pseudonym of a network: the same at all relays, and another for each callee.
-    #[doc(hidden)]
     pub fn pseudonym(&self, callee: &AccountId, network: &str) -> u64 {
         let hash = Sha256::new_with_prefix(b"telegraph/relay-network/v1\0")
             .chain_update(self.0.as_bytes())

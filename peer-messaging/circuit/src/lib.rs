@@ -17,7 +17,6 @@
 mod access;
 mod client;
 mod error;
-#[doc(hidden)]
 pub mod frame;
 mod key;
 mod line;
@@ -25,11 +24,9 @@ mod pass;
 mod proxy;
 #[cfg(test)]
 mod tests;
-#[doc(hidden)]
 pub mod tls;
 
 pub use key::RelayKey;
 pub use proxy::{NotAProxy, Proxy};
 // The rest serves this project's own crates, and is no part of the API.
-#[doc(hidden)]
 pub use {access::*, client::*, error::Error, line::*, pass::Pass};

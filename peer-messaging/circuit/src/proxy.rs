@@ -66,7 +66,6 @@ impl Refusal {
 
 impl Proxy {
     /// Reason of a connection that has failed because of the proxy's password.
-    #[doc(hidden)]
     pub const REFUSED: &str =
         "the user name or password in --proxy is wrong or missing: the proxy answers with 407";
 
@@ -77,7 +76,6 @@ impl Proxy {
     }
 
     /// Fails while no connection may be opened, because the proxy has refused its password.
-    #[doc(hidden)]
     pub fn check_password() -> io::Result<()> {
         match *REFUSAL.read().unwrap_or_else(PoisonError::into_inner) {
             Some(last) if last.at.elapsed() < last.pause => Err(io::Error::other(Self::REFUSED)),
@@ -87,7 +85,6 @@ impl Proxy {
 
     /// Returns `true` if the text of an HTTP client's error shows a refused password, and records
     /// that. hyper-util does not export the type of this error.
-    #[doc(hidden)]
     pub fn notice_refusal(causes: &str) -> bool {
         let refusing = Self::current().filter(|_| causes.contains("proxy authorization required"));
         refusing.inspect(Self::record_refusal).is_some() || causes.contains(Self::REFUSED)

@@ -35,7 +35,6 @@ const SPKI_HEAD: [u8; 12] = [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x7
 
 /// TLS identity of one key, for incoming and outgoing connections.
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct Identity {
     provider: Arc<CryptoProvider>,
     certified: Arc<CertifiedKey>,
@@ -90,14 +89,12 @@ impl Identity {
 
 /// Returns the key of the caller after the handshake. `None` if no key was proven, or if no
 /// application protocol was agreed.
-#[doc(hidden)]
 pub fn caller(connection: &rustls::ServerConnection) -> Option<PublicKey> {
     connection.alpn_protocol()?;
     from_spki(connection.peer_certificates()?.first()?.as_ref())
 }
 
 /// Returns `true` if `error` means that the other end has another key than the pinned one.
-#[doc(hidden)]
 pub fn is_wrong_key(error: &std::io::Error) -> bool {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
     matches!(inner, Some(Error::InvalidCertificate(_)))
@@ -111,13 +108,11 @@ fn provider() -> CryptoProvider {
 }
 
 /// Encodes a key for TLS.
-#[doc(hidden)]
 pub fn to_spki(key: &PublicKey) -> Vec<u8> {
     [SPKI_HEAD.as_slice(), key.as_bytes()].concat()
 }
 
 /// Encodes a secret key for [`Identity::new`].
-#[doc(hidden)]
 pub fn to_pkcs8(secret: &[u8; 32]) -> Zeroizing<Vec<u8>> {
     Zeroizing::new([PKCS8_HEAD.as_slice(), secret].concat())
 }

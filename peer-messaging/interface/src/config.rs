@@ -12,7 +12,7 @@ use clap::{Arg, ArgMatches, Command, ValueEnum};
 use raft_core_base::disk::{RealDisk, replace};
 use serde::Serialize;
 use telegraph_proto::text::abridged;
-use telegraph_sdk::local_file::failed;
+use telegraph_sdk::internal::local_file::failed;
 
 use crate::response::command_error::CommandError;
 use crate::text::language::{Language, phrase, t};

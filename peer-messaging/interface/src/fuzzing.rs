@@ -4,7 +4,7 @@
 use peer_messaging::Message;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-pub use telegraph_sdk::fuzzing::{invitation, key_log, password_change, person, problem};
+pub use telegraph_sdk::internal::fuzzing::{invitation, key_log, password_change, person, problem};
 
 pub use crate::archive::fuzzing::archive;
 use crate::commands::history::Messages;

@@ -20,33 +20,24 @@
 //! | `response` | errors and parts of results as JSON |
 //! | `text` | languages, times and escaping |
 //!
-//! The modules are hidden and may change, because their Rust types grow with each command. The
-//! stable form of requests and results is their JSON.
+//! **This crate is internal**, and its Rust types grow with each command. The stable form of
+//! requests and results is their JSON.
 
-#[doc(hidden)]
+#![expect(missing_docs, reason = "comments on many of these types would become part of the schema")]
+
 pub mod archive;
-#[doc(hidden)]
 pub mod commands;
-#[doc(hidden)]
 pub mod config;
 #[cfg(feature = "fuzzing")]
-#[doc(hidden)]
 pub mod fuzzing;
 mod log_target;
 mod memory;
-#[doc(hidden)]
 pub mod opening;
-#[doc(hidden)]
 pub mod output;
-#[doc(hidden)]
 pub mod picture;
-#[doc(hidden)]
 pub mod response;
-#[doc(hidden)]
 pub mod socket;
-#[doc(hidden)]
 pub mod text;
-#[doc(hidden)]
 pub mod view;
 
 use serde_json::Value;

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::profile::ProfileError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::password::{Password, PasswordError};
-use telegraph_sdk::profile::ProfileError;
 
 use crate::output;
 use crate::response::command_error::CommandError;

@@ -15,8 +15,8 @@ use serde::Deserialize;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 use telegraph_proto::rest::Secret;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::password::Password;
-use telegraph_sdk::profile::Profile;
 
 use crate::app::{App, Open};
 use crate::failure::Outcome;

@@ -23,9 +23,9 @@ use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::failed;
-use telegraph_sdk::profile::Profile;
-use telegraph_sdk::unix_ms;
+use telegraph_sdk::internal::local_file::failed;
+use telegraph_sdk::internal::profile::Profile;
+use telegraph_sdk::internal::unix_ms;
 use telegraph_web::remote::RemoteUrl;
 
 pub use crate::browsers::record::Browser;
@@ -324,7 +324,7 @@ impl Browsers {
         work: impl FnOnce(&Self, &str) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let (browsers, id) = (self.clone(), id.to_owned());
-        telegraph_sdk::local_file::blocking(move || Ok(work(&browsers, &id))).await?
+        telegraph_sdk::internal::local_file::blocking(move || Ok(work(&browsers, &id))).await?
     }
 }
 
@@ -335,8 +335,9 @@ fn not_paired() -> CommandError {
 /// Returns 128 random bits.
 pub(crate) fn new_secret() -> Result<String> {
     let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes)
-        .map_err(|_| ClientError::Vault(telegraph_sdk::profile::vault::VaultError::Random))?;
+    getrandom::fill(&mut bytes).map_err(|_| {
+        ClientError::Vault(telegraph_sdk::internal::profile::vault::VaultError::Random)
+    })?;
     Ok(hex::encode(bytes))
 }
 

@@ -15,11 +15,12 @@ use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::client::recovery::KeyChoice;
-use telegraph_sdk::error::{AUTHENTICATION, ClientError};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::exit_code::AUTHENTICATION;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::password::Password;
-use telegraph_sdk::profile::Profile;
 use telegraph_sdk::trust::Trust;
 
 use crate::app::{App, Open};
@@ -137,10 +138,10 @@ async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(
     let mut recovered = None;
     if form.way == Way::Register
         || (form.way == Way::Login
-            && client.profile().vault()?.is_some_and(|it| it.is_unconfirmed()))
+            && client.internal().profile().vault()?.is_some_and(|it| it.is_unconfirmed()))
     {
         let invitation = form.invitation.clone().filter(|code| !code.0.is_empty());
-        client.keep_code_of_registration().await;
+        client.internal().keep_code_of_registration().await;
         match link {
             Some(link) => client.register_at(&username, &password, link).await?,
             None => client.register_invited(&username, &password, invitation).await?,
@@ -162,7 +163,7 @@ async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(
     }
     login?;
     if let Some(new) = recovered {
-        client.keep_recovery_code(&new).await?;
+        client.internal().keep_recovery_code(&new).await?;
     }
     // Otherwise a banner offers the contact, and its button shows the obstacle.
     if let Some(link) = link.filter(|_| form.way == Way::Register).and_then(ClusterLink::invitation)
@@ -185,7 +186,7 @@ async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(
 pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientError> {
     let options = app.options.lock().await;
     if let Some(online) = app.current().online {
-        online.client.settle_password().await?;
+        online.client.internal().settle_password().await?;
         return online.client.check_password(password).await.map(|()| app.open(online));
     }
     start(app, open_profile(options.clone()).await?, password, false).await
@@ -217,7 +218,7 @@ pub(super) async fn start(
 ) -> Result<(), ClientError> {
     match resume(app, &client, password, is_locked).await {
         Err(ClientError::Unconfirmed(name)) => {
-            client.keep_code_of_registration().await;
+            client.internal().keep_code_of_registration().await;
             client.register(&name.parse()?, password).await?;
         }
         // The end of the session may have come with a new password.
@@ -256,7 +257,8 @@ async fn resume(
 ) -> Result<(), ClientError> {
     client.unlock(password).await?;
     let resuming = async {
-        let notice = client.take_back(password).await?.map(|why| phrase!("ui-taken-back", why));
+        let notice =
+            client.internal().take_back(password).await?.map(|why| phrase!("ui-taken-back", why));
         if client.managers().end_reason().is_some() {
             return Err(ClientError::NotLoggedIn);
         }
@@ -264,7 +266,7 @@ async fn resume(
     };
     let outcome = resuming.await;
     if let Err(error) = &outcome {
-        client.save_session_end(&error.to_string()).await?;
+        client.internal().save_session_end(&error.to_string()).await?;
     }
     outcome
 }
@@ -280,7 +282,7 @@ pub(super) async fn confirm_code(
         let (start, _) = code.rsplit_once('-').unwrap_or_default();
         RecoveryCode::parse(&zeroize::Zeroizing::new(format!("{start}{group}"))).is_ok()
     };
-    if online.client.kept_recovery_code().await?.is_some_and(|it| !is_end_of(&it)) {
+    if online.client.internal().kept_recovery_code().await?.is_some_and(|it| !is_end_of(&it)) {
         return Err(Failure::of(phrase!("error-code-group")));
     }
     Ok(online.client.finish_recovery().map(|()| app.reload())?)

@@ -20,7 +20,7 @@ use telegraph_interface::picture::{is_displayable, location};
 use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::{blocking, failed};
+use telegraph_sdk::internal::local_file::{blocking, failed};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, DuplexStream, duplex};
 use tokio_util::io::{ReaderStream, SyncIoBridge};

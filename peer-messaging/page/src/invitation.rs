@@ -10,7 +10,7 @@ use serde::Deserialize;
 use telegraph_interface::CommandError;
 use telegraph_interface::commands::invitation::{explain, parse};
 use telegraph_sdk::client::invitation::ClusterLink;
-use telegraph_sdk::local_file::failed;
+use telegraph_sdk::internal::local_file::failed;
 use telegraph_sdk::options::Options;
 
 use crate::app::App;

@@ -43,11 +43,11 @@ use telegraph_interface::commands::files::automatic::count_unfetched;
 use telegraph_interface::opening;
 use telegraph_interface::socket::control;
 use telegraph_interface::text::language::phrase;
-use telegraph_sdk::error::{AUTHENTICATION, CONFLICT};
-use telegraph_sdk::local_file::failed;
+use telegraph_sdk::internal::exit_code::{AUTHENTICATION, CONFLICT};
+use telegraph_sdk::internal::local_file::failed;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::password::Password;
-use telegraph_sdk::profile::Profile;
 pub use telegraph_web::remote::RemoteUrl;
 
 use crate::app::App;
@@ -55,7 +55,6 @@ pub use crate::app::{Remote, Settings};
 use crate::hosting::End;
 pub use crate::hosting::host;
 #[cfg(feature = "fuzzing")]
-#[doc(hidden)]
 pub use crate::push::fuzzing;
 pub use crate::push::services::{InvalidPushServices, PushServices};
 pub use crate::remote::preview::write_preview;

@@ -8,7 +8,7 @@ use raft_core_base::disk::RealDisk;
 use telegraph_interface::CommandError;
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::failed;
+use telegraph_sdk::internal::local_file::failed;
 use telegraph_web::remote::RemoteUrl;
 use telegraph_web::{Document, Server, Site};
 

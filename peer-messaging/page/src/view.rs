@@ -91,7 +91,7 @@ pub(super) async fn root(State(app): State<Arc<App>>, it: Parameters) -> Outcome
 
 /// Returns the unlocked page. A new recovery code takes its place until the user confirms it.
 pub(super) async fn open(app: &App, online: &Online, lock_after_ms: u128) -> Outcome<Markup> {
-    Ok(match online.client.kept_recovery_code().await? {
+    Ok(match online.client.internal().kept_recovery_code().await? {
         Some(code) => {
             let command = recovery_command(&online.client, None).await;
             gate::recovery_code(&code, &command, lock_after_ms)

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use telegraph_interface::CommandError;
 use telegraph_interface::view::online::Online;
-use telegraph_sdk::profile::vault::Vault;
-use telegraph_sdk::unix_ms;
+use telegraph_sdk::internal::profile::vault::Vault;
+use telegraph_sdk::internal::unix_ms;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
@@ -180,7 +180,7 @@ impl Unlocked {
 
     fn holds(&self, lock_after: Duration) -> bool {
         let idle_ms = unix_ms().abs_diff(self.last_input_unix_ms.load(Ordering::Relaxed));
-        let vault = self.online.client.profile().vault().ok().flatten();
+        let vault = self.online.client.internal().profile().vault().ok().flatten();
         self.is_open()
             && (lock_after.is_zero() || Duration::from_millis(idle_ms) < lock_after)
             && vault.is_some_and(|it| it.has_password_of(&self.vault))

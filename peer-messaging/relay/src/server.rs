@@ -73,7 +73,6 @@ impl Relay {
 
     /// Lets a test see and alter all bytes of circuits. `false` cuts the circuit.
     #[cfg(feature = "testing")]
-    #[doc(hidden)]
     pub fn intercept(&self, passes: impl FnMut(&mut [u8]) -> bool + Send + 'static) {
         *self.state.interceptor() = Some(Box::new(passes));
     }

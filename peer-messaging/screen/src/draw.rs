@@ -14,7 +14,7 @@ use telegraph_interface::text::language::t;
 use telegraph_interface::text::time::{local, timer};
 use telegraph_interface::view::online::availability::Availability;
 use telegraph_interface::view::timeline::{Position, full_title, title};
-use telegraph_sdk::unix_ms;
+use telegraph_sdk::internal::unix_ms;
 
 use crate::completion::columns;
 use crate::history::wrap;

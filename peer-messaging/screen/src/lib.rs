@@ -124,7 +124,8 @@ pub async fn run(
     let keys = prepare(client.directory())?;
     let online = Box::pin(Online::start(client, settings.listen, settings.advertise)).await?;
     let outcome = Box::pin(show(Holder::This(online.clone()), settings, keys, until)).await;
-    let deadline = Instant::now() + online.client.managers().distance().extend(DELIVERY_TIMEOUT);
+    let deadline =
+        Instant::now() + online.client.managers().internal().distance().extend(DELIVERY_TIMEOUT);
     while online.messenger.is_delivering() && Instant::now() < deadline {
         tokio::time::sleep(RELOAD_INTERVAL).await;
     }

@@ -19,7 +19,7 @@ pub enum Notify {
 }
 
 impl Notify {
-    #[doc(hidden)]
+    /// Announces a message at the terminal.
     pub fn message_from(self, who: &dyn std::fmt::Display) {
         let sequence = match self {
             _ if !io::stderr().is_terminal() => return,

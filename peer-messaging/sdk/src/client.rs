@@ -16,6 +16,7 @@ mod rest_bodies;
 mod shared_key;
 
 use std::net::SocketAddr;
+use std::ops::Deref;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -58,6 +59,10 @@ const MAX_PEERS: usize = 10_000;
 pub struct Client {
     inner: Arc<Inner>,
 }
+
+/// The calls of a client that only this project's programs make.
+#[derive(Debug, Clone, Copy)]
+pub struct ClientInternals<'a>(&'a Client);
 
 #[derive(Debug)]
 struct Inner {
@@ -271,18 +276,6 @@ impl Client {
         Ok(self.managers().sessions().await?)
     }
 
-    /// Returns the account id that a manager gives for a name, not verified. Fails with
-    /// [`ManagerError::NotFound`] if there is none. Returns `None` if no manager answers, as the
-    /// user may exist.
-    #[doc(hidden)]
-    pub async fn expect_user(&self, username: &Username) -> Result<Option<String>, ClientError> {
-        let asked = self.managers().user(username);
-        match self.managers().distance().briefly(LOOKUP_TIMEOUT, asked).await {
-            Some(Err(error @ ManagerError::NotFound(_))) => Err(error.into()),
-            found => Ok(found.and_then(Result::ok).map(|peer| peer.account_id)),
-        }
-    }
-
     /// Ends a session by its id. Fails with [`ManagerError::NotFound`] if there is no such session,
     /// and with [`ClientError::SessionId`] if `session_id` is not a valid id.
     pub async fn revoke(&self, session_id: &str) -> Result<(), ClientError> {
@@ -303,8 +296,13 @@ impl Client {
         &self.inner.options
     }
 
+    /// Returns the calls that are no part of the API.
     #[doc(hidden)]
-    pub fn profile(&self) -> &Arc<Profile> {
+    pub fn internal(&self) -> ClientInternals<'_> {
+        ClientInternals(self)
+    }
+
+    pub(crate) fn profile(&self) -> &Arc<Profile> {
         &self.inner.profile
     }
 
@@ -319,6 +317,32 @@ impl Client {
             state.messenger = None;
         }
         state
+    }
+}
+
+impl<'a> ClientInternals<'a> {
+    /// Returns the profile that the client holds.
+    pub fn profile(self) -> &'a Arc<Profile> {
+        self.0.profile()
+    }
+
+    /// Returns the account id that a manager gives for a name, not verified. Fails with
+    /// [`ManagerError::NotFound`] if there is none. Returns `None` if no manager answers, as the
+    /// user may exist.
+    pub async fn expect_user(self, username: &Username) -> Result<Option<String>, ClientError> {
+        let asked = self.managers().user(username);
+        match self.managers().distance().briefly(LOOKUP_TIMEOUT, asked).await {
+            Some(Err(error @ ManagerError::NotFound(_))) => Err(error.into()),
+            found => Ok(found.and_then(Result::ok).map(|peer| peer.account_id)),
+        }
+    }
+}
+
+impl Deref for ClientInternals<'_> {
+    type Target = Client;
+
+    fn deref(&self) -> &Client {
+        self.0
     }
 }
 

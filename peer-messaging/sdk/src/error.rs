@@ -8,16 +8,17 @@ use peer_messaging::{
     ComposeError, KeyError, MessageId, MessengerError, NotAMessageId, StoreError,
 };
 use telegraph_proto::account::{AccountError, Username};
-#[doc(hidden)]
-pub use telegraph_proto::diagnosis::with_causes as chain;
+pub(crate) use telegraph_proto::diagnosis::with_causes as chain;
 
 use crate::account::SaveError;
 use crate::account::password::PasswordError;
 use crate::directory::managers::error::ManagerError;
 use crate::directory::person::VerificationError;
+use crate::exit_code::{AUTHENTICATION, CONFLICT, ERROR, NOT_FOUND, TEMPORARY, UNAVAILABLE, USAGE};
 use crate::options::OptionsError;
-use crate::profile::ProfileError;
-use crate::profile::vault::VaultError;
+pub use crate::profile::ProfileError;
+pub use crate::profile::settings::SettingsError;
+pub use crate::profile::vault::VaultError;
 
 /// Error of a client operation.
 #[derive(Debug, thiserror::Error)]
@@ -190,39 +191,6 @@ impl From<SaveError> for ClientError {
         }
     }
 }
-
-/// Text with every exit code, as shown by `telegraph --help`. The command-line parser also uses 0
-/// and 2.
-#[doc(hidden)]
-pub const EXIT_CODES: &str = "\
-Exit codes:
-   0  done
-   1  error
-   2  wrong usage or settings
-   4  not found: no account in this profile, or nobody and nothing of that name
-   5  conflict: the name is taken, the profile is in use or somebody else's, or it is too late
-   6  wrong password, no session, or something that is not to be trusted
-  69  no server available
-  75  not finished yet: a message or file is kept and still pending, or may be; `status` tells
-  77  not accepted yet: the message is a request, and waits until its recipient accepts you";
-#[doc(hidden)]
-pub const ERROR: u8 = 1;
-/// Wrong usage, or unusable settings.
-#[doc(hidden)]
-pub const USAGE: u8 = 2;
-/// No account, user or object of that name.
-pub(crate) const NOT_FOUND: u8 = 4;
-#[doc(hidden)]
-pub const CONFLICT: u8 = 5;
-#[doc(hidden)]
-pub const AUTHENTICATION: u8 = 6;
-const UNAVAILABLE: u8 = 69;
-/// Accepted, but not finished yet.
-#[doc(hidden)]
-pub const TEMPORARY: u8 = 75;
-/// Stopped until the recipient accepts the sender.
-#[doc(hidden)]
-pub const NOT_ACCEPTED: u8 = 77;
 
 /// Kind of the refusal of a new password that would leave the key on another device.
 pub(crate) const KEY_SHARED: &str = "key-shared";

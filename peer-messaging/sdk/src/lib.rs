@@ -1,6 +1,6 @@
 //! Telegraph for bots and other clients: an account, the directory and a running messenger.
 //!
-//! 1. [`Client::open`] takes a [`profile`], which one process holds at a time. It believes only
+//! 1. [`Client::open`] takes a profile, which one process holds at a time. It believes only
 //!    managers of the authority in [`Trust`].
 //! 2. [`Client::register`] creates the account, and [`Client::login`] a session. Later starts need
 //!    only [`Client::unlock`], which asks no manager.
@@ -21,27 +21,24 @@ pub mod client;
 mod directory;
 pub mod error;
 pub mod event;
+mod exit_code;
 #[cfg(feature = "fuzzing")]
+mod fuzzing;
 #[doc(hidden)]
-pub mod fuzzing;
-#[doc(hidden)]
-pub mod local_file;
+pub mod internal;
+mod local_file;
 mod log_target;
 pub mod options;
 mod presence;
-pub mod profile;
+mod profile;
 mod system;
 pub mod trust;
 
-#[doc(hidden)]
-pub use account::unix_ms;
 pub use account::{password, session};
 pub use directory::{managers, person};
 pub use event::keys;
 /// Crate of the messenger that [`client::Client::messenger`] returns, with its message types.
 pub use peer_messaging as messaging;
-#[doc(hidden)]
-pub use presence::port_mapping::PortMapping;
 /// Crate of the names and replies in this crate's functions.
 pub use telegraph_proto as proto;
 

@@ -20,13 +20,11 @@ use crate::profile::settings::{Settings, SettingsError};
 use crate::profile::vault::Vault;
 use crate::trust::Trust;
 
-/// Names of the message store, of the folder with its files, and of the folder of an unfinished
-/// `restore`.
-#[doc(hidden)]
+/// Name of the message store.
 pub const STORE: &str = "messages.redb";
-#[doc(hidden)]
+/// Name of the folder with its files.
 pub const STORE_FILES: &str = "messages.redb.files";
-#[doc(hidden)]
+/// Name of the folder of an unfinished `restore`.
 pub const RESTORING: &str = "restoring";
 /// Name of the file with the relays and the pass, which is of no use without the account key.
 pub(crate) const RELAYS: &str = "relays.json";
@@ -34,7 +32,6 @@ pub(crate) const RELAYS: &str = "relays.json";
 pub(crate) const PASSWORD_CHANGE: &str = "password-change.json";
 
 /// Name of the file with the encoded `Handovers` that lead to the account's key.
-#[doc(hidden)]
 pub const HANDOVERS: &str = "handovers";
 /// Names of the files of the key log (`directory/key_log/files.rs`, `directory/watch.rs`).
 pub(crate) const KEY_LOG: &str = "key-log";
@@ -49,7 +46,6 @@ const DIRECTORY_MODE: u32 = 0o700;
 /// Beginning of the first line of `ca.pem`.
 const ORIGIN: &str = "Trusted because of ";
 /// Name of the saved authorities, and their name if a file of the user has the first.
-#[doc(hidden)]
 pub const AUTHORITY: &str = "ca.pem";
 const OTHER_AUTHORITY: &str = "telegraph-trusted-ca.pem";
 /// Maximum number of bytes in a file that is read.
@@ -168,7 +164,6 @@ impl Profile {
 
     /// Returns `true` if `directory` has an account, or settings that cannot be read. Creates
     /// nothing and does not lock the profile.
-    #[doc(hidden)]
     pub fn has_account(directory: &Path) -> bool {
         match read_file(&directory.join("profile.toml")) {
             Ok(None) => false,
@@ -178,7 +173,6 @@ impl Profile {
     }
 
     /// Returns the settings in `directory`, if they can be read. Does not lock the profile.
-    #[doc(hidden)]
     pub fn settings_of(directory: &Path) -> Option<Settings> {
         Settings::parse(&read_file(&directory.join("profile.toml")).ok()??).ok()
     }
@@ -209,7 +203,6 @@ impl Profile {
 
     /// Returns the name under which authorities are saved. A `ca.pem` without this program's first
     /// line is read, but never changed.
-    #[doc(hidden)]
     pub fn authority_name(&self) -> Result<&'static str, ProfileError> {
         let is_own = self.read(AUTHORITY)?.is_none_or(|it| it.starts_with(ORIGIN.as_bytes()));
         Ok(if is_own && self.read(OTHER_AUTHORITY)?.is_none() {
@@ -220,7 +213,6 @@ impl Profile {
     }
 
     /// Returns the content of the file of authorities that is in force.
-    #[doc(hidden)]
     pub fn authority_file(&self) -> Result<Option<Vec<u8>>, ProfileError> {
         match self.read(OTHER_AUTHORITY)? {
             None => self.read(AUTHORITY),
@@ -245,7 +237,6 @@ impl Profile {
     }
 
     /// Returns the sealed secrets, or `None` before there is an account.
-    #[doc(hidden)]
     pub fn vault(&self) -> Result<Option<Vault>, ProfileError> {
         let Some(json) = self.read("vault.json")? else { return Ok(None) };
         serde_json::from_slice(&json).map(Some).map_err(|error| ProfileError::Damaged {
@@ -255,7 +246,6 @@ impl Profile {
     }
 
     /// Saves the sealed secrets.
-    #[doc(hidden)]
     pub fn save_vault(&self, vault: &Vault) -> Result<(), ProfileError> {
         let json = serde_json::to_vec_pretty(vault).map_err(|error| ProfileError::Damaged {
             path: self.directory.join("vault.json"),
@@ -284,7 +274,6 @@ impl Profile {
     }
 
     /// Removes keys, messages and files.
-    #[doc(hidden)]
     pub fn remove_secrets(&self) -> Result<(), ProfileError> {
         let store = [STORE, "messages.redb.wal", "messages.redb.new"];
         let keys =
@@ -308,7 +297,7 @@ impl Profile {
         Ok(())
     }
 
-    #[doc(hidden)]
+    /// Reads a file of the profile, or returns `None` if there is none.
     pub fn read(&self, name: &str) -> Result<Option<Vec<u8>>, ProfileError> {
         let path = self.directory.join(name);
         read_file(&path).map_err(|source| ProfileError::Io { doing: "read", path, source })
@@ -323,7 +312,7 @@ impl Profile {
         })
     }
 
-    #[doc(hidden)]
+    /// Replaces a file of the profile atomically.
     pub fn write(&self, name: &str, bytes: &[u8]) -> Result<(), ProfileError> {
         let path = self.directory.join(name);
         replace(&RealDisk, &path, bytes).map_err(|source| ProfileError::Io {

@@ -37,7 +37,6 @@ impl AccountKey {
 
     /// Returns the key with this secret, so that recorded inputs keep their meaning.
     #[cfg(feature = "fuzzing")]
-    #[doc(hidden)]
     pub fn from_secret(secret: &[u8; 32]) -> Self {
         Self(SigningKey::from_bytes(secret))
     }

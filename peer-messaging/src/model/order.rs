@@ -16,13 +16,11 @@ pub struct HistoryOrder {
 
 impl HistoryOrder {
     /// Returns the order in a form that another process can be given.
-    #[doc(hidden)]
     pub fn runs(&self) -> &[Range<u64>] {
         &self.runs
     }
 
     /// Reverses [`HistoryOrder::runs`].
-    #[doc(hidden)]
     pub fn from_runs(runs: Vec<Range<u64>>) -> Self {
         Self { runs }
     }

@@ -41,7 +41,6 @@ pub mod sim;
 mod stream;
 mod system;
 pub mod text;
-#[doc(hidden)]
 pub mod threads;
 mod traits;
 mod whole;
@@ -51,7 +50,6 @@ pub use read_only::ReadOnlyDisk;
 pub use real::RealDisk;
 pub use replacement::Replacement;
 pub use stream::{FileReader, FileWriter};
-#[doc(hidden)]
 pub use system::time_suspended;
 pub use traits::{Disk, DiskEntry, DiskFile, DiskLock, Space, read_full};
 pub use whole::{exists, read, remove, remove_unsynced, replace, replace_unsynced};

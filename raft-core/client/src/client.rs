@@ -12,7 +12,7 @@ use raft_core_wire::id::SessionId;
 use raft_core_wire::key::IdempotencyKey;
 use raft_core_wire::member::ClusterId;
 use raft_core_wire::position::Position;
-use raft_core_wire::request::KeyedRequest;
+use raft_core_wire::request::{self, KeyedRequest};
 use raft_core_wire::rpc::propose::{self, Patience, Propose, deadline};
 use raft_core_wire::rpc::session;
 use telegraph_proto::raft;
@@ -125,7 +125,7 @@ impl Client {
     ) -> Result<Applied, ProposeError> {
         let command = command.into();
         let schema = self.caller.schema();
-        let request = KeyedRequest::of_command(key.into(), &command, schema.as_deref());
+        let request = request::of_command(key.into(), &command, schema.as_deref());
         session::propose_once(self, request, command, timeout).await
     }
 
@@ -144,7 +144,7 @@ impl Client {
     /// Opens a session, in which every command is applied exactly once. The session lasts as long
     /// as its handle: if the cluster has forgotten it, it is opened again under a new id.
     pub async fn open_session(&self, timeout: Duration) -> Result<Session, ProposeError> {
-        Session::open(self, timeout).await
+        session::open_session(self, timeout).await
     }
 
     /// Opens a session under a name that the caller chooses and no other client may use. Meant for
@@ -154,14 +154,14 @@ impl Client {
         name: impl Into<IdempotencyKey>,
         timeout: Duration,
     ) -> Result<Session, ProposeError> {
-        Session::open_as(self, name.into(), timeout).await
+        session::open_session_as(self, name.into(), timeout).await
     }
 
     /// Resumes an open session after a restart. `next_sequence` is the number of the next command;
     /// to resend a command that was in flight, pass the number it had.
     #[must_use]
     pub fn resume_session(&self, id: SessionId, next_sequence: u64) -> Session {
-        Session::resume(self, id, next_sequence)
+        session::resume_session(self, id, next_sequence)
     }
 
     /// Returns a read index: a replica that has applied it has applied every command acknowledged

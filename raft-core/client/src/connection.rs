@@ -12,7 +12,7 @@ use raft_core_wire::rpc::keepalive::{Keepalive, PING_TIMEOUT};
 use raft_core_wire::rpc::propose_stream::{MESSAGE_BYTES, ProposeStream};
 use raft_core_wire::rpc::receipts::{ReceiptCount, Receipts};
 use raft_core_wire::rpc::status::explain;
-use raft_core_wire::schema::{QueryTypes, Schema};
+use raft_core_wire::schema::{Schema, queries};
 use telegraph_proto::raft::query_service_client::QueryServiceClient;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
 use telegraph_proto::raft::{Caller, HelloRequest};
@@ -207,7 +207,7 @@ async fn send_hello(
     let schema = Schema::parse(&reply.schema).map(Arc::new);
     let queries = reply.query_types.map(|types| {
         let service = QueryServiceClient::new(channel).max_decoding_message_size(REPLY_MAX_BYTES);
-        let types = QueryTypes::from_texts(&types.query, &types.found);
+        let types = queries::from_texts(&types.query, &types.found);
         QueryStream::start(service, caller.clone(), types)
     });
     Ok(Connection {

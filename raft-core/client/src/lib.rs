@@ -114,13 +114,12 @@ pub use raft_core_wire::id::{ClusterId, InvalidId, SessionId};
 pub use raft_core_wire::key::IdempotencyKey;
 pub use raft_core_wire::member::{Member, NodeId};
 pub use raft_core_wire::position::Position;
-pub use raft_core_wire::request;
+pub use raft_core_wire::public::{codec, request, typed_reply};
 pub use raft_core_wire::rpc::packer::Packer;
 pub use raft_core_wire::rpc::tls::TlsError;
 pub use raft_core_wire::schema::SchemaChange;
 pub use raft_core_wire::stop_reason::StopReason;
 pub use raft_core_wire::tls::Tls;
-pub use raft_core_wire::{codec, typed_reply};
 pub use typed::{TypedClient, TypedSession};
 
 /// Discovery of the cluster's members, a part of [`ClientConfig`].

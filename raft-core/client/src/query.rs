@@ -15,7 +15,7 @@ use bytes::Bytes;
 use raft_core_wire::answer::Answer;
 use raft_core_wire::codec;
 pub use raft_core_wire::read_level::ReadLevel;
-use raft_core_wire::schema::QueryTypes;
+use raft_core_wire::schema::{QueryTypes, queries};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -83,12 +83,12 @@ impl<Q: Serialize + Sync, F: DeserializeOwned> QueryClient<Q, F> {
         if !self.is_checked {
             return None;
         }
-        types.misreads(query).or_else(|| {
+        queries::misreads(types, query).or_else(|| {
             let mut matched = self.matched.lock().unwrap_or_else(PoisonError::into_inner);
             if matched.as_ref().is_some_and(|matched| Arc::ptr_eq(matched, types)) {
                 return None;
             }
-            let difference = types.misread_by::<F>();
+            let difference = queries::misread_by::<F>(types);
             *matched = difference.is_none().then(|| Arc::clone(types));
             difference
         })

@@ -9,7 +9,7 @@ use raft_core_wire::command::Command;
 use raft_core_wire::error::CommandError;
 use raft_core_wire::id::SessionId;
 use raft_core_wire::key::IdempotencyKey;
-use raft_core_wire::request::{KeyedAnswer, KeyedRequest};
+use raft_core_wire::request::{self, KeyedAnswer, KeyedRequest};
 use raft_core_wire::rpc::packer::Packer;
 use raft_core_wire::rpc::session::propose_once;
 use serde::Serialize;
@@ -91,7 +91,7 @@ impl<C: Serialize, R: DeserializeOwned> TypedClient<C, R> {
     ) -> Result<Answer<R>, CommandError> {
         let (command, timeout) = self.form.write(command, timeout).await?;
         let schema = self.client.caller.schema();
-        let request = KeyedRequest::of_typed_command(key.into(), &command, schema.as_deref());
+        let request = request::of_typed_command(key.into(), &command, schema.as_deref());
         self.form.read(propose_once(&self.client, request, command, timeout).await)
     }
 

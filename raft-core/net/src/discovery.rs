@@ -27,7 +27,6 @@ mod datagram;
 mod dns;
 mod error;
 #[cfg(feature = "fuzzing")]
-#[doc(hidden)]
 pub mod fuzzing;
 mod range;
 mod rate;

@@ -46,7 +46,6 @@ pub use dial::dial;
 pub use limits::{Caller, Counting, Limits, OwnNetwork, OwnNetworkError};
 pub use listen::{Listener, accept_with, canonical, everywhere, listen};
 pub use raft_core_base::disk::descriptors;
-#[doc(hidden)]
 pub use raft_core_base::disk::threads;
 pub use resolve::{lookup_problem, resolve};
 pub use stream::Admitted;

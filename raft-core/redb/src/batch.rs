@@ -1,8 +1,8 @@
 //! Applies a batch of commands in one transaction, in which each can fail alone.
 
 use bytes::Bytes;
-use raft_core::command::support::TypedSupport;
 use raft_core::error::MachineError;
+use raft_core::internal::TypedSupport;
 use raft_core::state_machine::Entry;
 use raft_core::{Context, Position};
 use raft_core_wire::typed_reply::TypedReply;

@@ -8,9 +8,8 @@ use std::cell::RefCell;
 use std::sync::Weak;
 
 use raft_core::command::codec;
-use raft_core::command::schema::Checksum;
 use raft_core::error::MachineError;
-use raft_core_wire::schema::StoredForm;
+use raft_core_wire::schema::{Checksum, StoredForm};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -16,8 +16,11 @@ use crate::transaction::{Scan, Transaction};
 /// A table, which is also an iterator of its rows. Each is an encoded key, followed by its value.
 #[non_exhaustive]
 pub struct RawTable {
+    /// Name of the table.
     pub name: String,
+    /// Form of its keys.
     pub key: StoredForm,
+    /// Form of its values.
     pub value: StoredForm,
     transaction: Arc<Transaction>,
     scan: Scan,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crc32c::crc32c;
-use raft_core::command::schema::Checksum;
+use raft_core_wire::schema::Checksum;
 
 use crate::comparison::Compare;
 

@@ -26,8 +26,7 @@ mod comparison;
 mod database;
 mod file;
 mod image;
-#[doc(hidden)]
-pub mod inspection;
+mod inspection;
 mod journal;
 mod layer;
 mod layout;
@@ -58,3 +57,12 @@ pub use store::Store;
 pub use stored::Stored;
 pub use table::{Rows, Table};
 pub use timers::Timers;
+
+/// What only this project's own crates need. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    /// Tables as bytes, for dumps.
+    pub mod inspection {
+        pub use crate::inspection::*;
+    }
+}

@@ -5,10 +5,10 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core::command::{Handle, IdempotencyKey};
-use raft_core::error::{BootstrapError, CommandError, MachineError, StartError, StopReason};
+use raft_core::command::Handle;
+use raft_core::error::{BootstrapError, MachineError, StartError, StopReason};
 use raft_core::leader::{LeadHandle, LeaderTask};
-use raft_core::{Answer, Command, Node, NodeBuilder, ReadLevel};
+use raft_core::{Answer, Node, NodeBuilder, ReadLevel};
 
 use crate::machine::RedbMachine;
 use crate::reader::Reader;
@@ -19,7 +19,7 @@ use crate::types::checked_schema;
 /// Handle of a running member, with typed commands, replies and tables. Cheap to clone. The node
 /// halts when the last handle is dropped. Created by [`Store::start`].
 ///
-/// It dereferences to a [`Handle`], which has sessions, batches, packers and subscriptions.
+/// It dereferences to a [`Handle`], which has the proposals, sessions and subscriptions.
 pub struct RedbNode<M> {
     handle: Handle<Store<M>>,
     reads: Arc<Reads<M>>,
@@ -57,33 +57,6 @@ impl<M: RedbMachine> RedbNode<M> {
     /// Forms the cluster, unless it is already formed; see [`Node::bootstrap`].
     pub async fn bootstrap(&self) -> Result<(), BootstrapError> {
         self.node().bootstrap().await
-    }
-
-    /// Proposes a command on any member, and returns its reply; see [`Node::propose`]. After an
-    /// error, it [may have been applied](CommandError::may_have_happened).
-    pub async fn propose(
-        &self,
-        command: &M::Command,
-        timeout: Duration,
-    ) -> Result<Answer<M::Reply>, CommandError> {
-        self.handle.propose(command, timeout).await
-    }
-
-    /// Proposes a command that is applied once for its key; see [`Node::propose_once`].
-    pub async fn propose_once(
-        &self,
-        key: impl Into<IdempotencyKey>,
-        command: &M::Command,
-        timeout: Duration,
-    ) -> Result<Answer<M::Reply>, CommandError> {
-        self.handle.propose_once(key, command, timeout).await
-    }
-
-    /// Encodes a command for the untyped calls of [`node`](RedbNode::node).
-    /// [`Applied::answer`](raft_core::Applied::answer) decodes the reply. Fails if the command has
-    /// no encoding, or if the decoder of its version would read it wrong.
-    pub fn encode(&self, command: &M::Command) -> Result<Command, CommandError> {
-        self.handle.encode(command)
     }
 
     /// Reads linearizably, on any member; otherwise like [`read_at`](RedbNode::read_at).
@@ -131,12 +104,6 @@ impl<M: RedbMachine> RedbNode<M> {
     #[must_use]
     pub fn reader(&self) -> &Reader<M> {
         &self.reads.reader
-    }
-
-    /// Returns the underlying node, for everything that is not typed.
-    #[must_use]
-    pub fn node(&self) -> &Node {
-        self.handle.node()
     }
 
     /// Transfers leadership, stops and closes the file; see [`Node::shutdown`].

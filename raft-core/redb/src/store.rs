@@ -12,12 +12,12 @@ use std::sync::{Arc, Once, OnceLock};
 
 use bytes::Bytes;
 use raft_core::command::Protocol;
-use raft_core::command::codec::{Undecodable, Unencodable, Variants};
+use raft_core::command::codec::{Undecodable, Unencodable};
 use raft_core::command::schema::Types;
-use raft_core::command::support::{
+use raft_core::error::MachineError;
+use raft_core::internal::{
     ConcurrentQueries, TypedSupport, answer_with, applied_in, outside_apply,
 };
-use raft_core::error::MachineError;
 use raft_core::leader::WakeUp;
 use raft_core::query::QueryTypes;
 use raft_core::state_machine::{
@@ -25,6 +25,7 @@ use raft_core::state_machine::{
     StoreDisk,
 };
 use raft_core_base::disk::{Disk, RealDisk, remove_unsynced};
+use raft_core_wire::codec::Variants;
 
 use crate::batch::Batch;
 use crate::binding::{numbers_of, row_types};
@@ -375,15 +376,15 @@ impl<M: RedbMachine> Protocol for Store<M> {
     type Command = M::Command;
     type Reply = M::Reply;
 
-    fn command_version(command: &M::Command) -> u32 {
+    fn version_of(command: &M::Command) -> u32 {
         M::version_of(command)
     }
 
-    fn read_command(version: u32, bytes: &[u8]) -> Result<M::Command, Undecodable> {
+    fn decode_command(version: u32, bytes: &[u8]) -> Result<M::Command, Undecodable> {
         M::decode_command(version, bytes)
     }
 
-    fn write_command(version: u32, command: &M::Command) -> Result<Option<Vec<u8>>, Unencodable> {
+    fn encode_command(version: u32, command: &M::Command) -> Result<Option<Vec<u8>>, Unencodable> {
         M::encode_command(version, command)
     }
 

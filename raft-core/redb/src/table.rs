@@ -6,11 +6,10 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::ops::{Bound, RangeBounds};
 
-use raft_core::command::codec;
-use raft_core::command::schema::Checksum;
 use raft_core::error::MachineError;
+use raft_core_wire::codec;
 use raft_core_wire::flaws::flaws_of;
-use raft_core_wire::schema::StoredForm;
+use raft_core_wire::schema::{Checksum, StoredForm};
 use serde::de::{DeserializeOwned, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

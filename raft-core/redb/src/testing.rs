@@ -7,10 +7,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use raft_core::error::MachineError;
+use raft_core::internal::testing::assert_replay_of;
 use raft_core::membership::NodeId;
-use raft_core::testing::{
-    Cluster, ClusterPlan, MachineSuite, Random, assert_replay_of, assert_types,
-};
+use raft_core::testing::{Cluster, ClusterPlan, MachineSuite, Random, assert_types};
 
 use crate::machine::RedbMachine;
 use crate::node::RedbNode;

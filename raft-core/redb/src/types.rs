@@ -3,10 +3,11 @@
 use std::io::Read;
 use std::sync::{Arc, Weak};
 
-use raft_core::command::codec;
 use raft_core::command::schema::{Schema, Subject, Types};
 use raft_core::error::MachineError;
+use raft_core_wire::codec;
 use raft_core_wire::flaws::flaws_of;
+use raft_core_wire::schema::with_flaws;
 
 use crate::access::Access;
 use crate::binding::{bind, misfit, numbers_of, row_types};
@@ -19,12 +20,12 @@ use crate::transaction::Transaction;
 
 pub(crate) fn types_of<M: RedbMachine>() -> Types {
     let trace = |version, bytes: &[u8]| M::decode_state(version, &mut Stored::of_tracer(bytes));
-    Types::new::<_, M::Reply, _>(M::VERSION, M::decode_command)
+    let types = Types::new::<_, M::Reply, _>(M::VERSION, M::decode_command)
         .with_state(trace, reads_image::<M>)
-        .with_flaws(|is_cautious| {
-            [flaws_of::<M::Command>(is_cautious), flaws_of::<M::Reply>(is_cautious)].concat()
-        })
-        .accepting(M::ACCEPTED_CHANGES)
+        .accepting(M::ACCEPTED_CHANGES);
+    with_flaws(types, |is_cautious| {
+        [flaws_of::<M::Command>(is_cautious), flaws_of::<M::Reply>(is_cautious)].concat()
+    })
 }
 
 /// Returns the description of the types, unless their tables could not be stored or sorted.

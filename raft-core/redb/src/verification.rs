@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use raft_core::command::support::program_checksum;
 use raft_core::error::MachineError;
+use raft_core::internal::program_checksum;
 use redb::{ReadTransaction, ReadableTable as _, ReadableTableMetadata as _};
 use serde::{Deserialize, Serialize};
 

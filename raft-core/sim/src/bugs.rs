@@ -8,10 +8,11 @@ use std::io::Read;
 use bytes::Bytes;
 use clap::ValueEnum;
 use raft_core::error::MachineError;
+use raft_core::internal::testing::PlantedBug;
 use raft_core::state_machine::{
     Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
-use raft_core::testing::{Flaw, PlantedBug};
+use raft_core::testing::Flaw;
 
 use crate::ledger::Ledger;
 use crate::plan::{Disaster, Plan};

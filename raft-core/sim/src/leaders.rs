@@ -138,7 +138,7 @@ impl Leaders {
             Some(node) if is_careless => node.propose(command, TIMEOUT).await,
             // As from a run that has not heard of its end, which only the term stops.
             Some(node) if node.status().term > token.term => {
-                node.propose_in_term(token.term, command, TIMEOUT).await
+                node.internal().propose_in_term(token.term, command, TIMEOUT).await
             }
             _ => lead.propose(command, TIMEOUT).await,
         };

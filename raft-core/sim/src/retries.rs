@@ -8,9 +8,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use raft_core::command::{KeyedAnswer, KeyedRequest};
 use raft_core::error::{CommandError, ProposeError, ReadError};
+use raft_core::internal::testing::WallClock as _;
 use raft_core::membership::NodeId;
 use raft_core::offline::restore::{Restore, restore};
-use raft_core::testing::{Cluster, Crash, LogKind, Random, SimDisk, TypedCluster, WallClock as _};
+use raft_core::testing::{Cluster, Crash, LogKind, Random, SimDisk, TypedCluster};
 use raft_core::{Context, Position, ReadLevel, StateMachine, TypedNode};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, advance, sleep, timeout};
@@ -105,10 +106,10 @@ async fn install(seed: u64, bug: Option<Bug>) -> TypedCluster<Seats> {
     let mut plan = Cluster::of(3).seed(seed).log(LogKind::Simulated).timeout(TIMEOUT);
     plan = plan.keep_old_rules(matches!(bug, Some(Bug::AgeingOutages | Bug::UncheckedRequests)));
     plan = plan.terms_from_clock(bug != Some(Bug::ReusedTerms));
-    if bug == Some(Bug::ForgottenReplies) {
-        plan = plan.keep_reply_bytes(0);
-    }
-    let plan = plan.configure(|_, config| {
+    let plan = plan.configure(move |_, config| {
+        if bug == Some(Bug::ForgottenReplies) {
+            config.keep_reply_bytes = 0;
+        }
         config.snapshot_share_percent = 100;
         config.segment_bytes = 1 << 16;
         config.low_disk_bytes = 1 << 18;

@@ -6,10 +6,11 @@ use std::{panic, process, thread};
 use anyhow::{Context as _, anyhow};
 use raft_core::Config;
 use raft_core::Position;
+use raft_core::internal::testing::{PlantedBug, simulate_on_this_thread};
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, NodeId};
 use raft_core::state_machine::OnDiskStateMachine;
-use raft_core::testing::{Cluster, Crash, LogKind, PlantedBug, Random, simulate_on_this_thread};
+use raft_core::testing::{Cluster, Crash, LogKind, Random};
 use tokio::time::{Instant, timeout};
 
 use crate::bugs::{Bug, BuggyLedger};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_core::testing::WallClock as _;
+use raft_core::internal::testing::WallClock as _;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 

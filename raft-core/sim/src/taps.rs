@@ -11,8 +11,9 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use raft_core::internal::testing::{Acceptor, AnyConnection, Transport};
 use raft_core::membership::NodeId;
-use raft_core::testing::{Acceptor, AnyConnection, Random, Transport};
+use raft_core::testing::Random;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf, copy, sink, split};
 use tokio::time::sleep;
 

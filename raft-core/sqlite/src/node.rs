@@ -148,7 +148,7 @@ impl<M: SqliteMachine> SqliteNode<M> {
         input: &Input<M::Command>,
         timeout: Duration,
     ) -> Result<Duration, Error> {
-        let (began, needed) = (Instant::now(), Store::<M>::command_version(input));
+        let (began, needed) = (Instant::now(), Store::<M>::version_of(input));
         if !self.wait(timeout, |it| it.state.migrated.number >= needed).await {
             return Err(Error::NotMigrated(self.pending_migration()));
         }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use raft_core::command::support::{MIGRATION_TASK, Obstacle, version_in};
 use raft_core::command::{Protocol, codec};
+use raft_core::internal::{MIGRATION_TASK, Obstacle, version_in};
 use raft_core::leader::WakeUp;
 use raft_core::metric::TaskErrors;
 use raft_core::state_machine::{
@@ -192,7 +192,7 @@ impl<M: SqliteMachine> Protocol for Store<M> {
     type Command = Input<M::Command>;
     type Reply = Result<M::Reply, Rejected>;
 
-    fn command_version(input: &Input<M::Command>) -> u32 {
+    fn version_of(input: &Input<M::Command>) -> u32 {
         match &input.0 {
             Kind::Command(command) | Kind::Seeded(_, command) => M::version_of(command).max(1),
             Kind::Migration(migration) | Kind::Script(migration) => migration.number,
@@ -302,7 +302,7 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
 
     fn frees_space(&self) -> Option<FreesSpace> {
         Some(|version, bytes| {
-            let input = Store::<M>::read_command(version, bytes);
+            let input = Store::<M>::decode_command(version, bytes);
             input.is_ok_and(|input| input.command().is_some_and(M::frees_space))
         })
     }

@@ -5,7 +5,7 @@ use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use raft_core::command::Protocol;
-use raft_core::command::support::applied_in;
+use raft_core::internal::applied_in;
 use raft_core::state_machine::{Entry, MachineError, RecordChanges, Records};
 use raft_core::{Context, Position};
 use rusqlite::TransactionBehavior::Immediate;

@@ -8,7 +8,6 @@ use crate::identity::fence::Fence;
 use crate::identity::hold;
 use crate::identity::text_file::DataFiles;
 use crate::types::formation_veto::FormationVeto;
-use crate::types::start_options::StartOptions;
 
 /// Guards of a node. There is no default, because one would permit everything.
 #[derive(Debug)]
@@ -27,13 +26,13 @@ pub(crate) struct Guards {
 
 impl Guards {
     /// Returns the guards with which a node starts.
-    pub(crate) fn load(config: &Config, options: &StartOptions, files: &DataFiles) -> Guards {
+    pub(crate) fn load(config: &Config, files: &DataFiles) -> Guards {
         Guards {
-            fence: Arc::new(Fence::load(files, options.no_fence)),
+            fence: Arc::new(Fence::load(files, config.no_fence)),
             is_held: hold::holds(config, files).into(),
-            never_votes: options.never_votes,
-            terms_from_clock: options.terms_from_clock,
-            formation_veto: options.veto_formation.clone(),
+            never_votes: config.never_votes,
+            terms_from_clock: !config.internal.terms_from_one,
+            formation_veto: config.veto_formation.clone(),
         }
     }
 

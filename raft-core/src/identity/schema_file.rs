@@ -1,6 +1,6 @@
 //! The file that describes the types of the stored data. Backups carry its text.
 
-use raft_core_wire::schema::Schema;
+use raft_core_wire::schema::{Schema, with_binding_names};
 
 use crate::error::StartError;
 use crate::identity::text_file::DataFiles;
@@ -28,7 +28,7 @@ pub(crate) fn read(files: &DataFiles) -> Result<String, StartError> {
 /// are binding whichever release wrote it. A backup may be older than a rename.
 pub(crate) fn parse(text: &str) -> Option<Schema> {
     let schema = Schema::parse(text.as_bytes())?;
-    Some(if is_restored(text) { schema } else { schema.with_binding_names() })
+    Some(if is_restored(text) { schema } else { with_binding_names(schema) })
 }
 
 /// Returns whether the text comes from a backup, so that no build has run here yet.

@@ -8,8 +8,8 @@ use std::time::Duration;
 use raft_core_wire::position::Position;
 
 use crate::error::{OperatorError, ReadError};
-use crate::node::Node;
 use crate::node::running::Running;
+use crate::node::{Node, NodeInternals};
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::tasks::blocking;
 use crate::storage::disk_space::WaterMarks;
@@ -115,51 +115,6 @@ impl Node {
         Ok(opened.map_err(|_| OperatorError::Stopped(self.reason()))??)
     }
 
-    /// Returns the size of the applied entries after a position, or `None` if the log cannot
-    /// continue from there. Blocks.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn applied_bytes_after(&self, after: Position) -> Option<u64> {
-        bytes_after(&*self.running.log, after, self.status().applied)
-    }
-
-    /// Returns the index of the last entry that this node holds, whether or not it is committed.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn last_log_index(&self) -> u64 {
-        let state = self.running.log.state();
-        state.last.or(state.purged).map_or(0, |it| it.index)
-    }
-
-    /// Returns the position that this log has at the index of `last`, and the log time of its last
-    /// command after `after` and up to there. It is `None` if that entry was purged, or is beyond
-    /// `committed`. Blocks.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn end_of_range(
-        &self,
-        after: Position,
-        last: Position,
-        committed: Position,
-    ) -> Option<(Position, Option<u64>)> {
-        end_of_range(&*self.running.log, after, last, committed)
-    }
-
-    /// Begins a piece of the archived log: the applied entries after a position, as far as they fit
-    /// into `max_bytes`, and at least one. Also returns the log time of its last command.
-    #[doc(hidden)]
-    pub async fn begin_piece(
-        &self,
-        after: Position,
-        max_bytes: u64,
-    ) -> Result<(PendingBackup, Option<u64>), BackupError> {
-        // What was applied is committed, whether or not this node leads.
-        let applied = self.status().applied;
-        let source = self.backup_source(Ok(applied)).await;
-        let opened = spawn_blocking(move || source.open_piece(after, applied, max_bytes)).await;
-        Ok(opened.map_err(|_| OperatorError::Stopped(self.reason()))??)
-    }
-
     async fn backup_source(&self, confirmed: Result<Position, ReadError>) -> BackupSource {
         BackupSource {
             replies: self.running.engine.replies_for_backup().await,
@@ -203,13 +158,56 @@ impl Node {
         let copied = spawn_blocking(copying).await;
         Ok(copied.map_err(|_| OperatorError::Stopped(self.reason()))??)
     }
+}
+
+impl NodeInternals<'_> {
+    /// Returns the size of the applied entries after a position, or `None` if the log cannot
+    /// continue from there. Blocks.
+    #[must_use]
+    pub fn applied_bytes_after(self, after: Position) -> Option<u64> {
+        bytes_after(&*self.running.log, after, self.status().applied)
+    }
+
+    /// Returns the index of the last entry that this node holds, whether or not it is committed.
+    #[must_use]
+    pub fn last_log_index(self) -> u64 {
+        let state = self.running.log.state();
+        state.last.or(state.purged).map_or(0, |it| it.index)
+    }
+
+    /// Returns the position that this log has at the index of `last`, and the log time of its last
+    /// command after `after` and up to there. It is `None` if that entry was purged, or is beyond
+    /// `committed`. Blocks.
+    #[must_use]
+    pub fn end_of_range(
+        self,
+        after: Position,
+        last: Position,
+        committed: Position,
+    ) -> Option<(Position, Option<u64>)> {
+        end_of_range(&*self.running.log, after, last, committed)
+    }
+
+    /// Begins a piece of the archived log: the applied entries after a position, as far as they fit
+    /// into `max_bytes`, and at least one. Also returns the log time of its last command.
+    pub async fn begin_piece(
+        self,
+        after: Position,
+        max_bytes: u64,
+    ) -> Result<(PendingBackup, Option<u64>), BackupError> {
+        // What was applied is committed, whether or not this node leads.
+        let applied = self.status().applied;
+        let source = self.backup_source(Ok(applied)).await;
+        let opened = spawn_blocking(move || source.open_piece(after, applied, max_bytes)).await;
+        Ok(opened.map_err(|_| OperatorError::Stopped(self.reason()))??)
+    }
 
     /// Returns `true` if a backup is shown to be of this cluster: it has the cluster's id, and
     /// it lists the data directory of a present member. The id alone proves nothing, because
     /// an empty cluster with the member list of a lost one has the same. Ask before deleting one.
     ///
     /// Blocks while it reads the head of the file. Fails if that is not the head of a backup.
-    pub fn owns_backup(&self, file: &Path) -> Result<bool, OfflineError> {
+    pub fn owns_backup(self, file: &Path) -> Result<bool, OfflineError> {
         let head = read_head(file)?;
         let listed = head.snapshot.and_then(|it| it.membership?.membership).unwrap_or_default();
         let mut members = listed.members.iter().chain(&head.members);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raft_core_wire::schema::Schema;
 
-use crate::node::Node;
+use crate::node::{Node, NodeInternals};
 use crate::runtime::task_errors::TaskErrors;
 use crate::types::build_id::BuildId;
 
@@ -59,34 +59,12 @@ impl Node {
         &self.running.observer.task_errors
     }
 
-    /// Runs the store's pending migrations and undoes them. Fails with the reason why they must not
-    /// enter the log.
-    #[doc(hidden)]
-    pub async fn rehearse_migrations(&self) -> Result<(), String> {
-        let rehearsed = self.running.machine.run(|machine| machine.rehearse()).await;
-        match rehearsed.map_err(|error| error.to_string())? {
-            Some(obstacle) => Err(obstacle.to_string()),
-            None => Ok(()),
-        }
-    }
-
-    /// Returns whether this replica is [fenced](crate::guide::operations#diverged-replicas). Reads,
-    /// proposals and subscriptions then fail. Ask before reading the state in any other way.
-    #[must_use]
-    pub fn is_fenced(&self) -> bool {
-        self.running.engine.guards().fence.is_up()
-    }
-
-    /// Says whether the replies or the state of a fenced replica have differed, and where.
+    /// Says where the replies or the state of this replica have differed, if it is
+    /// [fenced](crate::guide::operations#diverged-replicas). Reads, proposals and subscriptions
+    /// then fail. Ask before reading the state in any other way.
     #[must_use]
     pub fn fence_reason(&self) -> Option<String> {
         self.running.engine.guards().fence.reason()
-    }
-
-    /// Returns the id of the running build, unless the program's file cannot be read.
-    #[must_use]
-    pub fn build_id(&self) -> Option<BuildId> {
-        self.running.engine.build()
     }
 
     /// Returns the versions in this node's data; `None` unless its state machine is typed.
@@ -115,7 +93,7 @@ impl Node {
             is_low: observer.low_disk.is_low(),
             refuses_proposals: observer.low_disk.refuses(),
             replica_differs: observer.metrics.replica_differs.get() == 1,
-            is_fenced: self.is_fenced(),
+            is_fenced: self.internal().is_fenced(),
             has_lost_entries: engine.has_lost_entries(),
             has_unreadable_snapshot: observer.metrics.snapshot_unreadable.get() == 1,
             lacks_strict_mode: self.running.lax_tables.exist(),
@@ -128,5 +106,29 @@ impl Node {
             syncs,
             sync_time: Duration::from_secs_f64(seconds),
         }
+    }
+}
+
+impl NodeInternals<'_> {
+    /// Runs the store's pending migrations and undoes them. Fails with the reason why they must not
+    /// enter the log.
+    pub async fn rehearse_migrations(self) -> Result<(), String> {
+        let rehearsed = self.running.machine.run(|machine| machine.rehearse()).await;
+        match rehearsed.map_err(|error| error.to_string())? {
+            Some(obstacle) => Err(obstacle.to_string()),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns whether this replica is [fenced](crate::guide::operations#diverged-replicas).
+    #[must_use]
+    pub fn is_fenced(self) -> bool {
+        self.running.engine.guards().fence.is_up()
+    }
+
+    /// Returns the id of the running build, unless the program's file cannot be read.
+    #[must_use]
+    pub fn build_id(self) -> Option<BuildId> {
+        self.running.engine.build()
     }
 }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::config::Config;
 use crate::formation::next_change::former;
 use crate::identity::hold;
-use crate::node::Node;
+use crate::node::{Node, NodeInternals};
 use crate::telemetry::event::Event;
 use crate::types::membership::{
     ChangeError, MemberRecord, Members, MembershipChange, QuorumHealth, Unsuitable,
@@ -41,13 +41,6 @@ impl Node {
         is_waiting.then(|| self.running.observer.events.awaited.describe())
     }
 
-    /// Returns `true` if this node was removed and another member has its name, as when a container
-    /// returns to a volume that it had left. It can [join again](crate::offline::rejoin).
-    #[must_use]
-    pub fn is_replaced(&self) -> bool {
-        self.running.members.registry.is_replaced()
-    }
-
     /// Returns the number of voters that a restored or recovered cluster must reach before it takes
     /// its first write: a majority of
     /// [`bootstrap_expect`](crate::membership::Assembly::bootstrap_expect). Until then, commands
@@ -63,9 +56,8 @@ impl Node {
     /// Returns the voter whose place this node is taking: the member of its name, until the change
     /// that passes the vote is committed. The quorum still counts that member meanwhile, so a
     /// rollout must not stop another node yet.
-    #[must_use]
-    pub fn predecessor(&self) -> Option<NodeId> {
-        let own = self.own_member();
+    pub(super) fn predecessor(&self) -> Option<NodeId> {
+        let own = self.internal().own_member();
         if own.name.is_empty() || self.running.engine.guards().never_votes {
             return None;
         }
@@ -76,33 +68,6 @@ impl Node {
         let is_leaving = |id: NodeId| newest.is_voter(us) && newest.get(id).is_none();
         let mut others = namesakes.map(|it| it.member.id).filter(|id| *id != us);
         others.find(|id| newest.is_voter(*id) || is_leaving(*id))
-    }
-
-    /// Returns how many voters there would be, and how many of them answer this leader, if
-    /// `leaving` had lost its vote and `joining` had got one. With `None` for both, that is the
-    /// present state.
-    ///
-    /// Must be called on the leader.
-    pub fn quorum_after(
-        &self,
-        leaving: Option<NodeId>,
-        joining: Option<NodeId>,
-    ) -> Result<QuorumHealth, ChangeError> {
-        self.quorum(leaving, joining, |id| self.lag(id).is_some())
-    }
-
-    /// Number of entries in this leader's log that a member is not known to have. `None` if the
-    /// member has not answered recently, and on other nodes than the leader.
-    #[must_use]
-    pub fn lag(&self, id: NodeId) -> Option<u64> {
-        self.running.engine.lag(id)
-    }
-
-    /// Time since a member last answered this leader. `None` if it has not answered since this node
-    /// leads, and on other nodes than the leader.
-    #[must_use]
-    pub fn silence(&self, id: NodeId) -> Option<Duration> {
-        self.running.engine.silence(id)
     }
 
     /// Adds a node as a learner: it receives the log but has no vote. Returns the position of the
@@ -179,46 +144,6 @@ impl Node {
         self.change(MembershipChange::Replace { old, new }, deadline).await
     }
 
-    /// Returns whether this node may be given a vote without an operator's command.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn accepts_vote(&self) -> bool {
-        self.running.config.assembly.is_some() && !self.running.engine.guards().never_votes
-    }
-
-    /// Gives the vote of an absent member to a standby that has caught up, without the usual waits,
-    /// because another voter is about to stop. Must be called on the leader.
-    #[doc(hidden)]
-    pub async fn pass_vote(
-        &self,
-        from: NodeId,
-        to: NodeId,
-        timeout: Duration,
-    ) -> Result<Position, ChangeError> {
-        let began = Instant::now();
-        let deadline = deadline(timeout);
-        self.kept_up_for(to, Duration::ZERO, deadline).await?;
-        self.check_quorum(Some(from), Some(to)).await?;
-
-        // The check has waited for fresh answers. Only the caller may be cut off from that member.
-        let has_answered = self.silence(from).is_some_and(|silence| silence < began.elapsed());
-        if has_answered || from == self.running.config.node_id {
-            return Err(ChangeError::NotNow);
-        }
-
-        // A member that has a successor has lost its data, and would only share a name with it.
-        let members = self.members();
-        let change = if members.learners.iter().any(|it| former(&members, it) == Some(from)) {
-            MembershipChange::Replace { old: from, new: to }
-        } else {
-            MembershipChange::PassVote { from, to }
-        };
-        let position = self.change(change, deadline).await?;
-        let to = self.member(to).unwrap_or_default();
-        self.running.observer.events.emit(Event::VotePassed { from, to });
-        Ok(position)
-    }
-
     /// Removes a voter or learner forever. The removed node learns of it from the next member it
     /// calls, and stops.
     ///
@@ -272,7 +197,8 @@ impl Node {
         let longest = self.running.config.time_scale().of(ANSWER_TIMEOUT_MAX);
         let timeout = quorum_loss_probe_interval.min(longest);
         let (began, deadline) = (Instant::now(), deadline(timeout));
-        let answers = |id| self.silence(id).is_some_and(|silence| silence < began.elapsed());
+        let answers =
+            |id| self.internal().silence(id).is_some_and(|silence| silence < began.elapsed());
         loop {
             let after = self.quorum(leaving, joining, answers)?;
             // Planning the change reports that the last voter cannot leave.
@@ -386,5 +312,79 @@ impl Node {
             ChangeError::NotNow
         })?;
         Err(ChangeError::NotLeader { leader: self.member(successor) })
+    }
+}
+
+impl NodeInternals<'_> {
+    /// Returns `true` if this node was removed and another member has its name, as when a container
+    /// returns to a volume that it had left. It can [join again](crate::offline::rejoin).
+    #[must_use]
+    pub fn is_replaced(self) -> bool {
+        self.running.members.registry.is_replaced()
+    }
+
+    /// Returns how many voters there would be, and how many of them answer this leader, if
+    /// `leaving` had lost its vote and `joining` had got one. With `None` for both, that is the
+    /// present state.
+    ///
+    /// Must be called on the leader.
+    pub fn quorum_after(
+        self,
+        leaving: Option<NodeId>,
+        joining: Option<NodeId>,
+    ) -> Result<QuorumHealth, ChangeError> {
+        self.quorum(leaving, joining, |id| self.lag(id).is_some())
+    }
+
+    /// Number of entries in this leader's log that a member is not known to have. `None` if the
+    /// member has not answered recently, and on other nodes than the leader.
+    #[must_use]
+    pub fn lag(self, id: NodeId) -> Option<u64> {
+        self.running.engine.lag(id)
+    }
+
+    /// Time since a member last answered this leader. `None` if it has not answered since this node
+    /// leads, and on other nodes than the leader.
+    #[must_use]
+    pub fn silence(self, id: NodeId) -> Option<Duration> {
+        self.running.engine.silence(id)
+    }
+
+    /// Returns whether this node may be given a vote without an operator's command.
+    #[must_use]
+    pub fn accepts_vote(self) -> bool {
+        self.running.config.assembly.is_some() && !self.running.engine.guards().never_votes
+    }
+
+    /// Gives the vote of an absent member to a standby that has caught up, without the usual waits,
+    /// because another voter is about to stop. Must be called on the leader.
+    pub async fn pass_vote(
+        self,
+        from: NodeId,
+        to: NodeId,
+        timeout: Duration,
+    ) -> Result<Position, ChangeError> {
+        let began = Instant::now();
+        let deadline = deadline(timeout);
+        self.kept_up_for(to, Duration::ZERO, deadline).await?;
+        self.check_quorum(Some(from), Some(to)).await?;
+
+        // The check has waited for fresh answers. Only the caller may be cut off from that member.
+        let has_answered = self.silence(from).is_some_and(|silence| silence < began.elapsed());
+        if has_answered || from == self.running.config.node_id {
+            return Err(ChangeError::NotNow);
+        }
+
+        // A member that has a successor has lost its data, and would only share a name with it.
+        let members = self.members();
+        let change = if members.learners.iter().any(|it| former(&members, it) == Some(from)) {
+            MembershipChange::Replace { old: from, new: to }
+        } else {
+            MembershipChange::PassVote { from, to }
+        };
+        let position = self.change(change, deadline).await?;
+        let to = self.member(to).unwrap_or_default();
+        self.running.observer.events.emit(Event::VotePassed { from, to });
+        Ok(position)
     }
 }

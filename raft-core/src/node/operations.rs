@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::error::OperatorError;
-use crate::node::Node;
+use crate::node::{Node, NodeInternals};
 use crate::types::status::{Role, Status};
 
 /// Timeout of a requested snapshot. Snapshots yield to commands, so one of several gigabytes takes
@@ -22,25 +22,11 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(1800);
 const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Node {
-    /// Returns the round trip of a call to each other member that answers, with or without a
-    /// leader. They are measured two seconds after the start, and then about every ten seconds.
-    /// While this node looks for its cluster, the id 0 stands for nodes that answer too late.
-    #[must_use]
-    pub fn round_trips(&self) -> BTreeMap<NodeId, Duration> {
-        self.running.members.round_trips.borrow().clone()
-    }
-
-    /// Returns the longest round trip that the timing of this node is made for.
-    #[must_use]
-    pub fn max_round_trip(&self) -> Duration {
-        self.running.config.max_round_trip()
-    }
-
     /// Returns the value for [`NodeBuilder::max_round_trip`](crate::NodeBuilder::max_round_trip) if
     /// a member is too far away for the present timing.
     #[must_use]
     pub fn advised_round_trip(&self) -> Option<Duration> {
-        self.running.config.advised_round_trip(self.round_trips().into_values().max()?)
+        self.running.config.advised_round_trip(self.internal().round_trips().into_values().max()?)
     }
 
     /// Writes a snapshot and returns the position of the last entry it contains. Snapshots yield to
@@ -165,5 +151,21 @@ impl Node {
             Ok(Err(_)) => Err(self.reason().into()),
             Err(_) => Err(OperatorError::Timeout),
         }
+    }
+}
+
+impl NodeInternals<'_> {
+    /// Returns the round trip of a call to each other member that answers, with or without a
+    /// leader. They are measured two seconds after the start, and then about every ten seconds.
+    /// While this node looks for its cluster, the id 0 stands for nodes that answer too late.
+    #[must_use]
+    pub fn round_trips(self) -> BTreeMap<NodeId, Duration> {
+        self.running.members.round_trips.borrow().clone()
+    }
+
+    /// Returns the longest round trip that the timing of this node is made for.
+    #[must_use]
+    pub fn max_round_trip(self) -> Duration {
+        self.running.config.max_round_trip()
     }
 }

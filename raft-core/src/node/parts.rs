@@ -14,15 +14,12 @@ use crate::node::storage::NodeStorage;
 use crate::reads::queries::QueryRunner;
 use crate::runtime::tasks::TaskSet;
 use crate::transport::listener::ConnectionLimits;
-use crate::types::start_options::StartOptions;
 use crate::types::status::Status;
 
 /// Parts of a node.
 pub(crate) struct NodeParts {
     /// Configuration of the node.
     pub(crate) config: Config,
-    /// Further settings of its builder.
-    pub(crate) options: StartOptions,
     /// Everything that is open on disk, and the observer.
     pub(crate) storage: NodeStorage,
     /// Client for calls to the other members.

@@ -13,7 +13,7 @@ use raft_core_wire::schema::Schema;
 use telegraph_proto::raft as proto;
 use tokio::time::Instant;
 
-use crate::node::Node;
+use crate::node::{Node, NodeInternals};
 use crate::types::checked_types::CheckedTypes;
 
 impl Node {
@@ -78,20 +78,6 @@ impl Node {
         propose::propose_stream(self.clone(), commands, timeout)
     }
 
-    /// Proposes a command on this node, only if it leads `term`. Never forwards the command. Use it
-    /// for commands that depend on state only the leader of that term has.
-    pub async fn propose_in_term(
-        &self,
-        term: u64,
-        command: impl Into<Command>,
-        timeout: Duration,
-    ) -> Result<Applied, ProposeError> {
-        let began = Instant::now();
-        let command = wire_command(command.into(), None);
-        let outcome = self.running.forward.propose_in_term(term, command, deadline(timeout)).await;
-        self.record(began, outcome)
-    }
-
     /// Returns the types of a typed service.
     pub(crate) fn types(&self) -> Option<&Arc<CheckedTypes>> {
         self.running.members.types.as_ref()
@@ -100,6 +86,22 @@ impl Node {
     /// Returns their description.
     pub(crate) fn schema(&self) -> Option<&Schema> {
         self.types().map(|types| &types.own)
+    }
+}
+
+impl NodeInternals<'_> {
+    /// Proposes a command on this node, only if it leads `term`. Never forwards the command. Use it
+    /// for commands that depend on state only the leader of that term has.
+    pub async fn propose_in_term(
+        self,
+        term: u64,
+        command: impl Into<Command>,
+        timeout: Duration,
+    ) -> Result<Applied, ProposeError> {
+        let began = Instant::now();
+        let command = wire_command(command.into(), None);
+        let outcome = self.running.forward.propose_in_term(term, command, deadline(timeout)).await;
+        self.record(began, outcome)
     }
 }
 

@@ -12,12 +12,12 @@ impl Node {
     ///
     /// A node has caught up once it has applied what the leader had committed and applied at most
     /// three seconds ago. It has fallen behind when that was more than six seconds ago. Both times
-    /// grow by [`max_round_trip`](Node::max_round_trip) and the interval of heartbeats. Never
-    /// restart a node for being unready, because catching up takes as long as the state and the
-    /// network demand.
+    /// grow by [`max_round_trip`](crate::Config::max_round_trip) and the interval of heartbeats.
+    /// Never restart a node for being unready, because catching up takes as long as the state and
+    /// the network demand.
     ///
     /// A successful read is no substitute: a node with a new disk answers reads before it has the
-    /// vote of its [predecessor](Node::predecessor), and stopping another then loses the quorum.
+    /// vote of the member that it replaces, and stopping another then loses the quorum.
     #[doc(alias("readyz", "health"))]
     #[must_use]
     pub fn readiness(&self) -> Readiness {
@@ -42,7 +42,7 @@ impl Node {
 fn awaits_vote(node: &Node, status: &Status) -> bool {
     let expected = node.running.config.assembly.as_ref().map_or(0, |it| it.bootstrap_expect);
     let is_voter = status.voters.iter().any(|it| it.id == status.node_id);
-    status.voters.len() == 2 && expected > 2 && !is_voter && node.accepts_vote()
+    status.voters.len() == 2 && expected > 2 && !is_voter && node.internal().accepts_vote()
 }
 
 fn member(node: &Node, status: &Status) -> Condition {
@@ -50,7 +50,7 @@ fn member(node: &Node, status: &Status) -> Condition {
     let is_listed = node.members().get(status.node_id).is_some();
     let predecessor = node.predecessor();
 
-    let detail = match node.refusals().into_iter().next() {
+    let detail = match node.internal().refusals().into_iter().next() {
         Some((by, why)) => format!("refused by node {by}: {why}"),
         None if let Some(waiting) = node.waiting_for() => waiting,
         None if let Some(old) = predecessor => {
@@ -63,7 +63,7 @@ fn member(node: &Node, status: &Status) -> Condition {
 }
 
 fn leader(node: &Node, status: &Status) -> Condition {
-    let is_met = node.reaches_leader();
+    let is_met = node.internal().reaches_leader();
     let detail = match status.leader {
         Some(leader) if is_met => format!("node {leader} in term {}", status.term),
         Some(leader) => format!("node {leader} in term {} does not serve", status.term),
@@ -78,7 +78,7 @@ fn applied(node: &Node, status: &Status, standing: Standing, has_leader: bool) -
     let behind = committed.saturating_sub(status.applied.index);
     // If only the leader is missing, its condition says so.
     let lags = !standing.has_caught_up && (has_leader || behind > 0);
-    let is_fenced = node.is_fenced();
+    let is_fenced = node.internal().is_fenced();
 
     let mut detail = match status.applied.index {
         _ if is_fenced => ReadError::Fenced.to_string(),

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::consensus::apply::machine::Machine;
 use crate::error::{ProposeError, ReadError};
-use crate::node::Node;
+use crate::node::{Node, NodeInternals};
 use crate::reads::subscription::Subscription;
 use crate::telemetry::observer::Observer;
 use crate::types::applied_command::AppliedCommand;
@@ -93,30 +93,6 @@ impl Node {
         runner.answer_one(query, deadline).await
     }
 
-    /// Repeats queries on the local state, which may be of any age. Returns the answers to as many
-    /// of the first ones as take about a millisecond, and to at least one.
-    #[doc(hidden)]
-    pub async fn repeat_queries(
-        &self,
-        queries: Vec<Bytes>,
-        timeout: Duration,
-    ) -> Vec<Result<Answer<Bytes>, QueryError>> {
-        match &self.running.queries {
-            _ if self.is_fenced() => {
-                vec![Err(QueryError::Unavailable(ReadError::Fenced.to_string()))]
-            }
-            Some(runner) => runner.answer_some(queries, deadline(timeout)).await,
-            None => vec![Err(QueryError::Unsupported)],
-        }
-    }
-
-    /// Returns the command at a position that a reply has named, once this member has applied it.
-    /// It is `None` after `timeout`, and if a snapshot has replaced the entry.
-    pub async fn command_at(&self, at: Position, timeout: Duration) -> Option<AppliedCommand> {
-        self.wait_for_read(ReadLevel::AtLeast(at), timeout).await.ok()?;
-        self.running.engine.changes().command_at(at).await
-    }
-
     /// Returns the thread of the state machine, on which long reads run.
     pub(crate) fn machine(&self) -> &Machine {
         &self.running.machine
@@ -136,5 +112,30 @@ impl Node {
             }
             Err(other) => Err(ProposeError::NoLeader { detail: other.to_string() }),
         }
+    }
+}
+
+impl NodeInternals<'_> {
+    /// Repeats queries on the local state, which may be of any age. Returns the answers to as many
+    /// of the first ones as take about a millisecond, and to at least one.
+    pub async fn repeat_queries(
+        self,
+        queries: Vec<Bytes>,
+        timeout: Duration,
+    ) -> Vec<Result<Answer<Bytes>, QueryError>> {
+        match &self.running.queries {
+            _ if self.is_fenced() => {
+                vec![Err(QueryError::Unavailable(ReadError::Fenced.to_string()))]
+            }
+            Some(runner) => runner.answer_some(queries, deadline(timeout)).await,
+            None => vec![Err(QueryError::Unsupported)],
+        }
+    }
+
+    /// Returns the command at a position that a reply has named, once this member has applied it.
+    /// It is `None` after `timeout`, and if a snapshot has replaced the entry.
+    pub async fn command_at(self, at: Position, timeout: Duration) -> Option<AppliedCommand> {
+        self.wait_for_read(ReadLevel::AtLeast(at), timeout).await.ok()?;
+        self.running.engine.changes().command_at(at).await
     }
 }

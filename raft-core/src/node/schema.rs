@@ -16,7 +16,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use raft_core_base::log::read_only::ReadOnlyLog;
 use raft_core_wire::codec::REMEDY;
-use raft_core_wire::schema::{Comparison, Schema, SchemaChange, Subject, Types, Unchecked};
+use raft_core_wire::schema::{
+    Comparison, Schema, SchemaChange, Subject, Types, Unchecked, find_flaws, with_binding_names,
+};
 use telegraph_proto::raft::Command;
 use telegraph_proto::raft::entry::Payload;
 
@@ -74,7 +76,7 @@ pub(super) fn check(
         });
     }
     report_unchecked(&types.own, observer);
-    for flaw in types.types.flaws(true) {
+    for flaw in find_flaws(&types.types, true) {
         tracing::warn!(
             %flaw,
             "some values of a type cannot be stored; change the type as `flaw` says (see \"Your \
@@ -171,7 +173,7 @@ impl Stored<'_> {
             // After a rollback, a version that left no command is free for other types.
             schema.keep(recorded, newest.max(schema.version()));
         }
-        let schema = schema.of_data().with_binding_names();
+        let schema = with_binding_names(schema.of_data());
         Ok(NewBuild {
             record: format!("{schema}sound {}..{}\n", self.sound.start, self.sound.end),
             previous_version: self.recorded.map(|it| it.version()).filter(|it| *it >= newest),

@@ -8,20 +8,21 @@ use raft_core_wire::error::ProposeError;
 use raft_core_wire::id::SessionId;
 use raft_core_wire::key::IdempotencyKey;
 use raft_core_wire::position::Position;
-use raft_core_wire::request::KeyedRequest;
+use raft_core_wire::request::{self, KeyedRequest};
+use raft_core_wire::rpc::session;
 
-use crate::node::Node;
+use crate::node::{Node, NodeInternals};
 use crate::types::read_level::ReadLevel;
 
 /// A client session on a member.
-pub type Session = raft_core_wire::rpc::session::Session<Node>;
+pub type Session = session::Session<Node>;
 
 impl Node {
     /// Opens a new session. Fails like [`Node::propose`]. After an error, a session may still have
     /// been opened, but it will never be used.
     #[doc(alias("register_client"))]
     pub async fn open_session(&self, timeout: Duration) -> Result<Session, ProposeError> {
-        Session::open(self, timeout).await
+        session::open_session(self, timeout).await
     }
 
     /// Opens a session under a name chosen by the caller. Opening it again is harmless. The name
@@ -31,7 +32,7 @@ impl Node {
         name: impl Into<IdempotencyKey>,
         timeout: Duration,
     ) -> Result<Session, ProposeError> {
-        Session::open_as(self, name.into(), timeout).await
+        session::open_session_as(self, name.into(), timeout).await
     }
 
     /// Resumes a session that was opened before, for a client that was restarted or that switches
@@ -43,7 +44,7 @@ impl Node {
     /// [`ProposeError::SessionExpired`] and may have been applied before.
     #[must_use]
     pub fn resume_session(&self, id: SessionId, next_sequence: u64) -> Session {
-        Session::resume(self, id, next_sequence)
+        session::resume_session(self, id, next_sequence)
     }
 
     /// Proposes the only command of a session named `key`, and opens the session if necessary. If
@@ -79,8 +80,8 @@ impl Node {
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
         let command = command.into();
-        let request = KeyedRequest::of_command(key.into(), &command, self.schema());
-        raft_core_wire::rpc::session::propose_once(self, request, command, timeout).await
+        let request = request::of_command(key.into(), &command, self.schema());
+        session::propose_once(self, request, command, timeout).await
     }
 
     /// Works like [`propose_once`](Node::propose_once), but compares the requests instead of the
@@ -103,18 +104,7 @@ impl Node {
         command: impl Into<Command>,
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
-        raft_core_wire::rpc::session::propose_request(self, request, command.into(), timeout).await
-    }
-
-    /// For the host, which compares the commands before it refuses a request with another hash.
-    #[doc(hidden)]
-    pub async fn try_propose_hashed(
-        &self,
-        request: KeyedRequest,
-        command: Command,
-        timeout: Duration,
-    ) -> Result<Applied, ProposeError> {
-        raft_core_wire::rpc::session::try_propose_hashed(self, request, command, timeout).await
+        session::propose_request(self, request, command.into(), timeout).await
     }
 
     /// Returns the position at which the command of a key was applied, right after its repetition
@@ -139,7 +129,19 @@ impl Node {
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
         let command = command.into();
-        let request = KeyedRequest::of_command(key.into(), &command, self.schema());
-        raft_core_wire::rpc::session::try_propose_once(self, request, command, timeout).await
+        let request = request::of_command(key.into(), &command, self.schema());
+        session::try_propose_once(self, request, command, timeout).await
+    }
+}
+
+impl NodeInternals<'_> {
+    /// For the host, which compares the commands before it refuses a request with another hash.
+    pub async fn try_propose_hashed(
+        self,
+        request: KeyedRequest,
+        command: Command,
+        timeout: Duration,
+    ) -> Result<Applied, ProposeError> {
+        session::try_propose_hashed(self.0, request, command, timeout).await
     }
 }

@@ -53,7 +53,6 @@ use crate::transport::socket::Socket;
 use crate::types::build_id::BuildId;
 use crate::types::changed_reply::{AcceptedChanges, BUILDS_VARIABLE, POSITION_VARIABLE};
 use crate::types::membership::MemberRecord;
-use crate::types::start_options::StartOptions;
 use crate::types::status::{Role, Status};
 use crate::types::timers::WakeUp;
 
@@ -63,13 +62,11 @@ pub(crate) async fn start(
     mut machine: Box<dyn OnDiskStateMachine>,
     services: Routes,
     environment: Environment,
-    options: StartOptions,
 ) -> Result<Running, StartError> {
     // The settings come first, so that a mistake in them changes no file.
     let config = with_declared_version(config, &*machine);
     config.validate()?;
-    let accept_changed_replies = accepted_changes(options.accept_changed_replies.upto)?;
-    let options = StartOptions { accept_changed_replies, ..options };
+    let accepted = accepted_changes(config.accept_changed_replies)?;
     let mut config = with_effective_heartbeat(config);
 
     let types = machine.declaration().map(|declared| declared.types);
@@ -86,7 +83,7 @@ pub(crate) async fn start(
         formation::formation_state(&config, &storage.directory, &environment.random)?;
     let tasks = TaskSet::of_this_node(&storage.observer.fatal_error);
     let retirement = Retirement::new(&storage.directory.files, &tasks);
-    let starting = Starting { config, options, environment, storage, tasks, retirement };
+    let starting = Starting { config, accepted, environment, storage, tasks, retirement };
     let members = starting.member_client()?;
 
     machine.report_to(starting.storage.observer.task_errors.clone());
@@ -108,7 +105,7 @@ pub(crate) async fn start(
     // Nothing fails from here on. The limits of connections depend on that of descriptors.
     descriptors::raise();
     starting.check_own_address(address);
-    let Starting { config, options, storage, tasks, .. } = starting;
+    let Starting { config, storage, tasks, .. } = starting;
     let connection_limits = ConnectionLimits::new(&config);
     let credentials = storage.credentials.as_ref().map(watch::Sender::subscribe);
     let timeout = config.connect_timeout;
@@ -116,11 +113,10 @@ pub(crate) async fn start(
 
     let (status, status_seen) = watch::channel(first_status(&config, &members, &engine));
     let queries =
-        query_types.map(|types| Arc::new(QueryRunner::new(&types, &engine, &machine, &options)));
-    let has_timers = !options.no_timers;
+        query_types.map(|types| Arc::new(QueryRunner::new(&types, &engine, &machine, &config)));
+    let has_timers = !config.internal.no_timers;
     let parts = NodeParts {
         config,
-        options,
         storage,
         members,
         engine,
@@ -133,6 +129,7 @@ pub(crate) async fn start(
         queries,
     };
     let running = open(parts, status, sockets, services);
+    running.observer.metrics.leader_priority.set(running.config.leader_priority.into());
 
     start_founding(&running);
     if has_timers {
@@ -162,7 +159,8 @@ async fn open_storage(
 /// A node whose storage is open, and whose consensus does not run yet.
 struct Starting {
     config: Config,
-    options: StartOptions,
+    /// The changes of replies that the settings and the variables accept.
+    accepted: AcceptedChanges,
     environment: Environment,
     storage: NodeStorage,
     tasks: TaskSet,
@@ -192,7 +190,7 @@ impl Starting {
     }
 
     fn member_client(&self) -> Result<MemberClient, StartError> {
-        let Starting { config, options, environment, storage, tasks, .. } = self;
+        let Starting { config, environment, storage, tasks, .. } = self;
         let registry = Arc::new(self.registry()?);
         storage.observer.events.name_by(registry.clone());
 
@@ -202,7 +200,7 @@ impl Starting {
         let channels = Channels::new(&environment.transport, addresses, credentials, config, tasks);
 
         let types = storage.types.clone();
-        Ok(MemberClient::new(registry, channels, types, options.never_votes, &storage.observer))
+        Ok(MemberClient::new(registry, channels, types, config.never_votes, &storage.observer))
     }
 
     fn start_machine(&self, machine: impl OnDiskStateMachine) -> Result<Machine, StartError> {
@@ -211,12 +209,12 @@ impl Starting {
             let why = format!("failed to start the state machine's thread: {error}");
             StartError::Engine(why.into())
         })?;
-        machine.apply_time.clone_from(&self.options.apply_time);
+        machine.apply_time.clone_from(&self.config.internal.apply_time);
         Ok(machine)
     }
 
     fn engine_parts(&self, machine: &Machine, members: &MemberClient) -> EngineParts {
-        let Starting { config, options, environment, storage, .. } = self;
+        let Starting { config, environment, storage, .. } = self;
         let files = &storage.directory.files;
         let typed = machine.typed.as_deref();
         let saved_gap_ms = clock_gap::read(files);
@@ -224,7 +222,7 @@ impl Starting {
         let build = OwnBuild {
             id: (storage.program != 0).then(|| BuildId(storage.build(typed))),
             form: typed.and_then(|typed| typed.portable_checksum.as_ref()?.form()),
-            accepted: options.accept_changed_replies.clone(),
+            accepted: self.accepted.clone(),
         };
         if let Some(build) = build.id {
             tracing::info!(%build, "opening the state");
@@ -237,23 +235,23 @@ impl Starting {
             lost: storage.lost.clone(),
             history: history.of_build(build),
             snapshots: storage.snapshots.clone(),
-            replies: typed.map(|typed| storage.reply_store(typed, options.keep_reply_bytes)),
-            accepted: options.accept_changed_replies.clone(),
+            replies: typed.map(|typed| storage.reply_store(typed, config.keep_reply_bytes)),
+            accepted: self.accepted.clone(),
             rehearsal: self.rehearsal(),
             files: files.clone(),
             build: storage.build(typed),
-            keep_log_bytes: options.keep_log_bytes,
+            keep_log_bytes: config.keep_log_bytes,
             members: members.clone(),
             retirement: self.retirement.clone(),
             clock: Arc::new(LogClock::new(Arc::clone(&environment.clock), saved_gap_ms, floor)),
-            guards: Arc::new(Guards::load(config, options, files)),
+            guards: Arc::new(Guards::load(config, files)),
             observer: storage.observer.clone(),
         }
     }
 
     fn rehearsal(&self) -> Rehearsal {
         match self.storage.new_build.as_ref().and_then(|build| build.previous_version) {
-            _ if self.options.no_timers => Rehearsal::Skipped,
+            _ if self.config.internal.no_timers => Rehearsal::Skipped,
             Some(previous_version) => Rehearsal::Required { previous_version },
             None => Rehearsal::Reported,
         }
@@ -270,7 +268,7 @@ impl Starting {
 
         // The engine cannot see who reads a store of the application's own.
         let is_own_store = machine.typed.as_ref().is_none_or(|typed| typed.is_own_store);
-        if is_own_store && !self.options.reads_through_node {
+        if is_own_store && !self.config.reads_through_node {
             engine.note_reader();
         }
 
@@ -444,8 +442,8 @@ fn open(
 
 /// Starts what answers the calls of members and clients.
 fn start_service(parts: &NodeParts) -> Service {
-    let NodeParts { config, options, storage, members, engine, machine, tasks, .. } = parts;
-    let proposer = Proposer::start(config, options, engine.clone(), members, machine, tasks);
+    let NodeParts { config, storage, members, engine, machine, tasks, .. } = parts;
+    let proposer = Proposer::start(config, engine.clone(), members, machine, tasks);
     let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
     let assembly = formation::assembling(parts);
     let files = &storage.directory.files;
@@ -457,7 +455,7 @@ fn start_service(parts: &NodeParts) -> Service {
         reads,
         queries: parts.queries.clone(),
         tasks: tasks.clone(),
-        members_only: options.members_only,
+        members_only: config.members_only,
         rejections: Arc::default(),
         assembly,
     }

@@ -8,7 +8,7 @@ use raft_core_base::disk::RealDisk;
 use raft_core_base::log::LogStore;
 use raft_core_wire::member::ClusterId;
 use raft_core_wire::rpc::tls::MemberTls;
-use raft_core_wire::schema::Types;
+use raft_core_wire::schema::{Types, accepted_digests, with_binding_names};
 use tokio::sync::watch;
 
 use crate::config::Config;
@@ -68,7 +68,7 @@ pub(crate) struct NodeStorage {
 }
 
 impl NodeStorage {
-    /// Opens everything on disk. Blocks. Fails like [`Node::start`](crate::Node::start).
+    /// Opens everything on disk. Blocks. An error ends the start of the node.
     pub(crate) fn prepare(
         config: &Config,
         environment: &Environment,
@@ -109,7 +109,7 @@ impl NodeStorage {
             .map_err(|source| StartError::Io { path, source })?;
         let mut snapshots = snapshots.with_random(Arc::clone(&environment.random));
         if let Some(types) = &types {
-            snapshots.schema = types.own.of_snapshots().with_binding_names().to_string().into();
+            snapshots.schema = with_binding_names(types.own.of_snapshots()).to_string().into();
         }
         Ok(NodeStorage {
             directory,
@@ -138,7 +138,7 @@ impl NodeStorage {
         // A restore or recovery creates a new incarnation. Old replies can also be misread after an
         // edit of their type that the schema check has not approved.
         let edits = match &self.types {
-            Some(checked) => checked.types.accepted().concat(),
+            Some(checked) => accepted_digests(&checked.types).concat(),
             None => typed.version.to_string(),
         };
         ReplyStoreParts {

@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 use raft_core_wire::error::ProposeError;
 
 use super::*;
+use crate::builder::NodeBuilder;
 use crate::error::ReadError;
 use crate::state_machine::{
     Declaration, Entry, MachineError, RecordChanges, Records, SnapshotWriter,
@@ -72,7 +73,7 @@ fn alone(directory: &Path) -> Config {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_is_not_its_own_successor() {
     let keep = tempfile::tempdir().unwrap();
-    let node = Node::start(alone(keep.path()), Nothing).await.unwrap();
+    let node = NodeBuilder::from(alone(keep.path())).start_on_disk(Nothing).await.unwrap();
     node.bootstrap().await.unwrap();
     for _ in 0..3 {
         node.propose(Bytes::new(), TIMEOUT).await.unwrap();
@@ -88,7 +89,7 @@ async fn a_leader_is_not_its_own_successor() {
 async fn a_log_that_fails_stops_the_node() {
     let keep = tempfile::tempdir().unwrap();
     let config = alone(keep.path());
-    let node = Node::start(config.clone(), Nothing).await.unwrap();
+    let node = NodeBuilder::from(config.clone()).start_on_disk(Nothing).await.unwrap();
     node.bootstrap().await.unwrap();
     let limit = TIMEOUT;
     node.propose(Bytes::from_static(b"durable"), limit).await.unwrap();
@@ -104,7 +105,7 @@ async fn a_log_that_fails_stops_the_node() {
     ));
     assert!(matches!(node.shutdown().await, Err(StopReason::Failed(_))));
     // The directory is free, and the acknowledged command is still there.
-    let node = Node::start(config, Nothing).await.unwrap();
+    let node = NodeBuilder::from(config).start_on_disk(Nothing).await.unwrap();
     let again = node.propose(Bytes::from_static(b"again"), limit).await.unwrap();
     assert!(again.position.index >= 3);
 }
@@ -141,7 +142,7 @@ async fn a_task_that_panics_stops_the_node_with_that_reason() {
     let keep = tempfile::tempdir().unwrap();
     let config = alone(keep.path());
     let environment = Environment { transport: Arc::new(Trapped), ..Environment::default() };
-    let started = Node::start_with(config, Box::new(Nothing), Routes::default(), environment).await;
+    let started = Node::start(config, Box::new(Nothing), Routes::default(), environment).await;
     let node = started.unwrap();
     let stopped = tokio::time::timeout(TIMEOUT, node.stopped()).await.unwrap();
     let StopReason::Failed(cause) = stopped else { panic!("{stopped}") };

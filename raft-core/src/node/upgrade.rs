@@ -5,7 +5,7 @@ use std::time::Duration;
 use raft_core_wire::rpc::propose::{Propose as _, deadline};
 use tokio::time::Instant;
 
-use crate::node::Node;
+use crate::node::{Node, NodeInternals};
 use crate::proposals::founding::rules_entry;
 use crate::types::upgrade::UpgradeError;
 
@@ -17,16 +17,18 @@ impl Node {
         let began = Instant::now();
         let deadline = deadline(timeout);
         self.read_before_proposing(timeout).await?;
-        if self.is_upgrade_finished() {
+        if self.internal().is_upgrade_finished() {
             return Ok(());
         }
         self.record(began, self.attempt(rules_entry(), deadline).await)?;
         Ok(())
     }
+}
 
+impl NodeInternals<'_> {
     /// Returns whether this member has applied the switch of [`Node::finish_upgrade`].
     #[must_use]
-    pub fn is_upgrade_finished(&self) -> bool {
+    pub fn is_upgrade_finished(self) -> bool {
         self.running.engine.has_new_rules()
     }
 }

@@ -10,6 +10,7 @@ use raft_core_wire::allowance::allowance;
 use raft_core_wire::applied::Applied;
 use raft_core_wire::codec::{with_nesting_levels, within_limits};
 use raft_core_wire::error::ProposeError;
+use raft_core_wire::limits::NESTING_LEVELS;
 use raft_core_wire::member::{Member, NodeId};
 use raft_core_wire::rpc::propose::Patience;
 use raft_core_wire::rpc::reply::Outcome;
@@ -35,7 +36,6 @@ use crate::proposals::line::{Line, Offer, Pending, Waiter};
 use crate::runtime::tasks::TaskSet;
 use crate::storage::disk_space::LowDisk;
 use crate::types::checked_types::CheckedTypes;
-use crate::types::start_options::StartOptions;
 use crate::types::typed_support::{FreesSpace, TypedSupport};
 
 /// Length of a session id, in bytes.
@@ -82,7 +82,6 @@ impl Proposer {
     /// Creates a proposer with the configured limits, and spawns the task that serves its line.
     pub(crate) fn start(
         config: &Config,
-        options: &StartOptions,
         engine: Engine,
         members: &MemberClient,
         machine: &Machine,
@@ -94,7 +93,7 @@ impl Proposer {
         let usual = config.max_round_trip() * 2;
         let (line, arrivals) = mpsc::unbounded_channel();
         let proposer = Arc::new(Proposer {
-            founding: Founding::new(engine.clone(), options.keep_old_rules).into(),
+            founding: Founding::new(engine.clone(), config.internal.keep_old_rules).into(),
             low_disk: Arc::clone(&engine.observer().low_disk),
             engine,
             registry: Arc::clone(&members.registry),
@@ -108,7 +107,7 @@ impl Proposer {
             outboxes: Outboxes::new(),
             line,
             entry_bytes: config.max_entry_bytes,
-            max_nesting: options.max_nesting,
+            max_nesting: config.max_nesting.max(NESTING_LEVELS),
         });
         tasks.spawn(Arc::clone(&proposer).serve_line(arrivals));
         proposer

@@ -12,15 +12,17 @@ use bytes::Bytes;
 use prost::Message as _;
 use raft_core_wire::answer::Answer;
 use raft_core_wire::codec::with_nesting_levels;
+use raft_core_wire::limits::NESTING_LEVELS;
 use raft_core_wire::position::Position;
 use raft_core_wire::rpc::query::{ANSWER_BYTES, MESSAGE_BYTES, QUERY_BYTES, WINDOW};
-use raft_core_wire::schema::QueryTypes;
+use raft_core_wire::schema::{QueryTypes, queries};
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::tagged_answer::Result as Outcome;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, timeout_at};
 
+use crate::config::{Config, QUERY_STREAMS};
 use crate::consensus::Engine;
 use crate::consensus::apply::machine::Machine;
 use crate::reads::query_streams::QueryStreams;
@@ -29,7 +31,6 @@ use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::tasks::panic_text;
 use crate::state_machine::OnDiskStateMachine;
 use crate::types::query_error::QueryError;
-use crate::types::start_options::StartOptions;
 
 /// Places for the queries of all clients: sixteen full streams, and at most 128 MiB.
 const PLACES: usize = 16 * WINDOW as usize;
@@ -80,9 +81,9 @@ impl QueryRunner {
         types: &QueryTypes,
         engine: &Engine,
         machine: &Machine,
-        options: &StartOptions,
+        config: &Config,
     ) -> QueryRunner {
-        let [query, found] = types.to_texts();
+        let [query, found] = queries::to_texts(types);
         let is_concurrent = machine.typed.as_ref().is_some_and(|it| it.queries.is_some());
         QueryRunner {
             types: proto::QueryTypes { query, found },
@@ -92,8 +93,8 @@ impl QueryRunner {
             machine: machine.clone(),
             turns: Semaphore::new(if is_concurrent { CONCURRENT_TURNS } else { 1 }).into(),
             waiting: WaitingQueries::default(),
-            streams: QueryStreams::new(options.max_query_streams),
-            max_nesting: options.max_nesting,
+            streams: QueryStreams::new(config.max_query_streams.max(QUERY_STREAMS)),
+            max_nesting: config.max_nesting.max(NESTING_LEVELS),
         }
     }
 
@@ -256,7 +257,7 @@ impl Turn<'_> {
     fn answer(&self, query: &[u8], deadline: Instant) -> Outcome {
         if deadline < self.began {
             Outcome::NotNow(BUSY.into())
-        } else if self.layouts.is_too_deep(query, self.max_nesting) {
+        } else if queries::is_too_deep(&self.layouts, query, self.max_nesting) {
             Outcome::Failed(TOO_DEEP.into())
         } else {
             with_nesting_levels(self.max_nesting, || answer(self.ask, query))

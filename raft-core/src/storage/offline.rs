@@ -24,17 +24,15 @@
 pub mod backup;
 pub(super) mod backup_file;
 pub(super) mod backup_steps;
-pub mod contents;
-#[doc(hidden)]
-pub mod digest;
+pub(crate) mod contents;
+pub(crate) mod digest;
 pub mod error;
 pub mod identity;
 pub(crate) mod image_backup;
-#[doc(hidden)]
-pub mod join;
+pub(crate) mod join;
 mod locked_dir;
 pub mod log;
-pub mod preflight;
+pub(crate) mod preflight;
 pub mod recover;
 pub mod rejoin;
 pub mod restore;

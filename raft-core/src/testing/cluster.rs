@@ -171,13 +171,13 @@ impl Cluster {
         config
     }
 
-    /// Starts a member, with a machine from the factory. Fails like [`Node::start`].
+    /// Starts a member, with a machine from the factory. Fails like a builder.
     pub async fn try_start(&self, id: NodeId) -> Result<(), StartError> {
         self.try_start_with(id, self.config(id)).await
     }
 
     /// Starts a member with another configuration than [`Cluster::config`]. Fails like
-    /// [`Node::start`].
+    /// [`NodeBuilder::start`](crate::NodeBuilder::start).
     pub async fn try_start_with(&self, id: NodeId, config: Config) -> Result<(), StartError> {
         assert!(self.find(id).is_none(), "member {id} is up already");
         let test_host = self.host_of(id);

@@ -40,7 +40,6 @@ pub fn assert_replay<M: StateMachine>(path: impl AsRef<Path>, commands: &[M::Com
 }
 
 /// Works like [`assert_replay`] for a typed machine that `open` creates in a directory.
-#[doc(hidden)]
 #[track_caller]
 pub fn assert_replay_of<P: Protocol, M: OnDiskStateMachine>(
     open: impl Fn(&Path) -> M,

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use raft_core_wire::codec::REMEDY;
-use raft_core_wire::schema::{Schema, Types};
+use raft_core_wire::schema::{Schema, Types, find_flaws, with_binding_names};
 
 use crate::typed::protocol::types_of;
 use crate::typed::state_machine::StateMachine;
@@ -35,7 +35,7 @@ pub(super) fn check_storable(types: &Types) -> Result<(), String> {
     let parts = own.unchecked().into_iter();
     let parts = parts.filter(|it| it.is_self_describing && it.version == own.version());
     let parts = parts.map(|it| format!("{} needs a self-describing format; {REMEDY}", it.path));
-    parts.chain(types.flaws(false)).next().map_or(Ok(()), Err)
+    parts.chain(find_flaws(types, false)).next().map_or(Ok(()), Err)
 }
 
 fn update(types: &Types, path: &Path) -> Result<(), Box<dyn std::error::Error>> {
@@ -57,7 +57,7 @@ fn update(types: &Types, path: &Path) -> Result<(), Box<dyn std::error::Error>> 
             )
             .into());
         }
-        let changes = own.reads(&recorded.of_data().with_binding_names())?;
+        let changes = own.reads(&with_binding_names(recorded.of_data()))?;
         if let Some(change) = changes.narrowed.into_iter().next() {
             return Err(change.into());
         }

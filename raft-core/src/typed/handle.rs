@@ -11,7 +11,7 @@ use raft_core_wire::error::{CommandError, ProposeError};
 use raft_core_wire::id::SessionId;
 use raft_core_wire::key::IdempotencyKey;
 use raft_core_wire::position::Position;
-use raft_core_wire::request::{KeyedAnswer, KeyedRequest};
+use raft_core_wire::request::{self, KeyedAnswer, KeyedRequest};
 use raft_core_wire::rpc::packer::Packer;
 use raft_core_wire::rpc::session::propose_once;
 use raft_core_wire::schema::Schema;
@@ -115,7 +115,7 @@ impl<P: Protocol> Handle<P> {
         timeout: Duration,
     ) -> Result<Answer<P::Reply>, CommandError> {
         let command = self.encode(command)?;
-        let request = KeyedRequest::of_typed_command(key.into(), &command, self.schema());
+        let request = request::of_typed_command(key.into(), &command, self.schema());
         answered(propose_once(&self.node, request, command, timeout).await)
     }
 
@@ -179,8 +179,13 @@ impl<P: Protocol> Handle<P> {
         }))
     }
 
-    /// Subscribes to the commands after `from` with their replies; see
-    /// [`TypedNode::subscribe`](crate::TypedNode::subscribe).
+    /// Subscribes to commands as this node applies them, like [`Node::subscribe`], but with typed
+    /// commands and replies. Starts after `from`, the position of the last command seen on any
+    /// member, or with the next command applied.
+    ///
+    /// If the log no longer contains the next commands, read the state and subscribe again from the
+    /// position of that answer. The state includes every command up to that position and none after
+    /// it ([`recipes`](crate::guide::recipes)).
     #[must_use]
     pub fn subscribe(&self, from: Option<Position>) -> TypedSubscription<P> {
         TypedSubscription::new(self.node.subscribe(from))

@@ -8,8 +8,8 @@ use raft_core_wire::codec::{self, Undecodable, Unencodable, Variants};
 use raft_core_wire::command::Command;
 use raft_core_wire::error::CommandError;
 use raft_core_wire::flaws::flaws_of;
-use raft_core_wire::schema::{Checksum, StoredForm, Types};
-use raft_core_wire::typed_reply::TypedReply;
+use raft_core_wire::schema::{Checksum, StoredForm, Types, with_flaws};
+use raft_core_wire::typed_reply::{TypedReply, encode_with};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -35,17 +35,17 @@ pub trait Protocol: 'static {
     type Reply: Serialize + DeserializeOwned + Send + Sync + 'static;
 
     /// Returns the lowest version that a member must read to understand a command; by default 1.
-    fn command_version(_command: &Self::Command) -> u32 {
+    fn version_of(_command: &Self::Command) -> u32 {
         1
     }
 
     /// Decodes a command of a version. By default, all versions have the present type.
-    fn read_command(_version: u32, bytes: &[u8]) -> Result<Self::Command, Undecodable> {
+    fn decode_command(_version: u32, bytes: &[u8]) -> Result<Self::Command, Undecodable> {
         codec::decode(bytes)
     }
 
     /// Encodes a command with the type of an earlier version. `None` stands for the present type.
-    fn write_command(
+    fn encode_command(
         _version: u32,
         _command: &Self::Command,
     ) -> Result<Option<Vec<u8>>, Unencodable> {
@@ -71,16 +71,16 @@ impl<M: StateMachine> Protocol for M {
     type Command = M::Command;
     type Reply = M::Reply;
 
-    fn command_version(command: &M::Command) -> u32 {
-        M::version_of(command)
+    fn version_of(command: &M::Command) -> u32 {
+        <M as StateMachine>::version_of(command)
     }
 
-    fn read_command(version: u32, bytes: &[u8]) -> Result<M::Command, Undecodable> {
-        M::decode_command(version, bytes)
+    fn decode_command(version: u32, bytes: &[u8]) -> Result<M::Command, Undecodable> {
+        <M as StateMachine>::decode_command(version, bytes)
     }
 
-    fn write_command(version: u32, command: &M::Command) -> Result<Option<Vec<u8>>, Unencodable> {
-        M::encode_command(version, command)
+    fn encode_command(version: u32, command: &M::Command) -> Result<Option<Vec<u8>>, Unencodable> {
+        <M as StateMachine>::encode_command(version, command)
     }
 
     fn stored_types() -> Option<Types> {
@@ -100,7 +100,7 @@ impl Entry {
         apply: impl FnOnce(P::Command) -> Result<P::Reply, E>,
     ) -> Result<Bytes, MachineError> {
         self.applying(|| {
-            let reply = match self.decode(P::read_command)? {
+            let reply = match self.decode(P::decode_command)? {
                 Ok(command) => TypedReply::Reply(apply(command).map_err(MachineError::new)?),
                 Err(_) => TypedReply::Undecodable,
             };
@@ -111,11 +111,11 @@ impl Entry {
 
 impl Declaration {
     /// Declares the commands and replies of `P`. `version` is the highest one that
-    /// [`Protocol::command_version`] returns in this build, and begins at 1.
+    /// [`Protocol::version_of`] returns in this build, and begins at 1.
     #[must_use]
     pub fn of<P: Protocol>(version: u32) -> Declaration {
         let support = TypedSupport { is_own_store: true, ..TypedSupport::new::<P>(version, true) };
-        let types = Types::new::<P::Command, P::Reply, _>(version, P::read_command);
+        let types = Types::new::<P::Command, P::Reply, _>(version, P::decode_command);
         Declaration { types, support: Arc::new(support) }
     }
 }
@@ -129,7 +129,7 @@ impl TypedSupport {
         TypedSupport {
             name: std::any::type_name::<P>(),
             version,
-            reads_command: |version, bytes| P::read_command(version, bytes).is_ok(),
+            reads_command: |version, bytes| P::decode_command(version, bytes).is_ok(),
             is_for_members: P::is_for_members,
             command_variants: variants::<P::Command>(checks_types),
             reply_variants: variants::<P::Reply>(checks_types),
@@ -150,7 +150,7 @@ impl TypedSupport {
 
     /// Encodes the outcome of a command.
     pub fn encode_reply<R: Serialize + DeserializeOwned>(&self, reply: &TypedReply<R>) -> Bytes {
-        reply.encode_with(|reply| self.reply_variants.encode(reply)).unwrap_or_else(|error| {
+        encode_with(reply, |reply| self.reply_variants.encode(reply)).unwrap_or_else(|error| {
             let flaw = format!("the reply `{}`: {error}", std::any::type_name::<R>());
             if self.flaw.set(flaw).is_ok() {
                 tracing::warn!(
@@ -187,7 +187,7 @@ impl TypedSupport {
         let encoded =
             in_present_type::<P>(&self.command_variants, command).map_err(|it| it.to_string())?;
         let Command { payload, version } = &encoded;
-        let read_back = || codec::encode(&P::read_command(*version, payload).ok()?).ok();
+        let read_back = || codec::encode(&P::decode_command(*version, payload).ok()?).ok();
         if *version != self.version && read_back().as_deref() != Some(payload) {
             return Err(format!(
                 "`version_of` says {version}, but that version's decoder reads a different command"
@@ -200,13 +200,13 @@ impl TypedSupport {
 /// Returns the types of a state machine.
 #[must_use]
 pub fn types_of<M: StateMachine>() -> Types {
-    Types::new::<_, M::Reply, _>(M::VERSION, M::decode_command)
+    let types = Types::new::<_, M::Reply, _>(M::VERSION, M::decode_command)
         .with_state(M::decode_state, |from| image::read::<M>(from).is_ok())
-        .with_flaws(|is_cautious| {
-            let all = [flaws_of::<M::Command>, flaws_of::<M::Reply>, flaws_of::<M>];
-            all.map(|find| find(is_cautious)).concat()
-        })
-        .accepting(M::ACCEPTED_CHANGES)
+        .accepting(M::ACCEPTED_CHANGES);
+    with_flaws(types, |is_cautious| {
+        let all = [flaws_of::<M::Command>, flaws_of::<M::Reply>, flaws_of::<M>];
+        all.map(|find| find(is_cautious)).concat()
+    })
 }
 
 /// Returns the enums within a type, if it may be traced.
@@ -225,8 +225,8 @@ pub(crate) fn encode<P: Protocol>(
 
 /// Encodes a command with the application's `encode_command`, if that handles it.
 fn in_earlier_type<P: Protocol>(command: &P::Command) -> Result<Option<Command>, Unencodable> {
-    let version = P::command_version(command);
-    let Some(bytes) = P::write_command(version, command)? else { return Ok(None) };
+    let version = P::version_of(command);
+    let Some(bytes) = P::encode_command(version, command)? else { return Ok(None) };
     let meant = codec::encode(command)?;
     // Equal hash maps are encoded in different orders.
     let is_same = |copy: P::Command| {
@@ -236,7 +236,7 @@ fn in_earlier_type<P: Protocol>(command: &P::Command) -> Result<Option<Command>,
                 && codec::encode(&copy).is_ok_and(|it| unordered(&it) == unordered(&meant)))
     };
     // The leader decides about a command that is nested too deeply to be read here.
-    match codec::within_limits(|| P::read_command(version, &bytes).is_ok_and(is_same)) {
+    match codec::within_limits(|| P::decode_command(version, &bytes).is_ok_and(is_same)) {
         Some(true) | None => Ok(Some(Command::new(bytes).with_version(version))),
         Some(false) => Err(Unencodable::new(format!(
             "`decode_command` does not return the command that `encode_command` wrote for version \
@@ -249,7 +249,7 @@ fn in_present_type<P: Protocol>(
     variants: &Variants,
     command: &P::Command,
 ) -> Result<Command, Unencodable> {
-    Ok(Command::new(variants.encode(command)?).with_version(P::command_version(command)))
+    Ok(Command::new(variants.encode(command)?).with_version(P::version_of(command)))
 }
 
 /// Encodes a typed command, unless the decoder of its version would read it wrong.
@@ -260,7 +260,7 @@ pub(super) fn checked<P: Protocol>(
     if let Some(earlier) = in_earlier_type::<P>(command)? {
         return Ok(earlier);
     }
-    let version = P::command_version(command);
+    let version = P::version_of(command);
     match types {
         Some(types) if types.converted.contains(&version) => {
             types.own.check_command(version, command).map_err(Box::new)?;

@@ -59,7 +59,7 @@ impl<M: Protocol> TypedSubscription<M> {
             if change.is_void {
                 continue;
             }
-            let Ok(command) = M::read_command(change.version, &change.payload) else { continue };
+            let Ok(command) = M::decode_command(change.version, &change.payload) else { continue };
             let reply = match reply.map(|it| TypedReply::decode(&it)) {
                 Some(Ok(TypedReply::Reply(reply))) => Some(reply),
                 _ => None,

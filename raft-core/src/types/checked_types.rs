@@ -6,7 +6,7 @@ use std::sync::{PoisonError, RwLock};
 use bytes::Bytes;
 use raft_core_wire::codec::Variants;
 use raft_core_wire::member::NodeId;
-use raft_core_wire::schema::{Schema, SchemaChange, Subject, Types};
+use raft_core_wire::schema::{Schema, SchemaChange, Subject, Types, with_binding_names};
 use tokio::sync::Notify;
 
 /// Types that have passed the check against the data directory.
@@ -28,7 +28,7 @@ pub(crate) struct CheckedTypes {
 
 impl CheckedTypes {
     pub(crate) fn new(types: Types, own: Schema) -> CheckedTypes {
-        let text = own.clone().with_binding_names().to_string().into();
+        let text = with_binding_names(own.clone()).to_string().into();
         let converted = own.converted_versions();
         let (held_back, narrower) = Default::default();
         let variants = Variants::of_commands(&own);
@@ -56,7 +56,7 @@ impl CheckedTypes {
     /// Checks and records the description in a member's hello. Its names are binding whatever its
     /// release, because they are in use now.
     pub(crate) fn meet(&self, id: NodeId, text: &[u8]) -> Result<(), SchemaChange> {
-        let other = self.other(text).map(|other| self.check_schema(other.with_binding_names()));
+        let other = self.other(text).map(|other| self.check_schema(with_binding_names(other)));
         let other = other.transpose()?.filter(|other| {
             let narrowed = other.reads(&self.own).unwrap_or_default().narrowed;
             narrowed.iter().any(|change| change.subject == Subject::Command)

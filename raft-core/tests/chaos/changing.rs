@@ -26,11 +26,11 @@ async fn with_learner(voters: u64) -> (Cluster, Witness, Arc<AtomicBool>) {
     });
     let cluster = plan.start(move |id, _| ledgers.open(id)).await;
     let leader = cluster.node(cluster.leader().await);
-    cluster.wait("the rules", || leader.is_upgrade_finished()).await;
+    cluster.wait("the rules", || leader.internal().is_upgrade_finished()).await;
     cluster.start(voters + 1).await;
     let settled = || leader.members().iter().all(|one| one.signing_key.is_some());
     leader.add_learner(cluster.reserves()[0].clone(), cluster.timeout()).await.unwrap();
-    cluster.wait("the learner", || settled() && leader.lag(voters + 1) == Some(0)).await;
+    cluster.wait("the learner", || settled() && leader.internal().lag(voters + 1) == Some(0)).await;
     let last = leader.members().position;
     cluster.wait("all", || (1..=voters + 1).all(|id| cluster.node(id).applied() >= last)).await;
     (cluster, witness, is_restarted)
@@ -48,7 +48,7 @@ async fn a_promotion_takes_one_entry_and_its_majority_commits_earlier_ones() {
                 let at = leader.status().last_log;
                 at.index > last && witness.holders(at) == [leads, 3]
             };
-            cluster.wait("the write", || is_durable() && leader.lag(3) == Some(0)).await;
+            cluster.wait("the write", || is_durable() && leader.internal().lag(3) == Some(0)).await;
             assert_eq!(leader.applied().index, last, "a learner commits nothing");
             leader.promote(3, cluster.timeout()).await
         });
@@ -78,7 +78,7 @@ async fn a_joint_change_needs_both_majorities_and_is_ended_after_a_restart_in_it
             assert!(time < Duration::from_mins(10), "the change never begins");
         }
         let is_written = || (1..=4).all(|id| witness.last(id) > before.index);
-        let is_answered = || leader.members().changing && leader.lag(prompt) == Some(0);
+        let is_answered = || leader.members().changing && leader.internal().lag(prompt) == Some(0);
         let is_durable = || witness.holders(leader.members().position).contains(&leads);
         cluster.wait("the first step", || is_written() && is_answered() && is_durable()).await;
         let (status, members) = (leader.status(), leader.members());

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use raft_core::internal::testing::simulate_on_this_thread;
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, NodeId};
-use raft_core::testing::{Cluster, Crash, LogKind, simulate_on_this_thread};
+use raft_core::testing::{Cluster, Crash, LogKind};
 use raft_core::{Config, ReadLevel};
 use tokio::time::{Instant, sleep};
 
@@ -102,7 +103,7 @@ async fn one_setting_serves_longer_round_trips() {
             config.fit_round_trip(round_trip);
         });
         start(&cluster, &[1, 2, 3], round_trip).await;
-        assert_eq!(cluster.node(1).max_round_trip(), round_trip);
+        assert_eq!(cluster.node(1).internal().max_round_trip(), round_trip);
         keeps_its_leader(&cluster, round_trip).await;
         fails_over(&cluster, round_trip).await;
     }
@@ -177,7 +178,7 @@ async fn short_election_timeouts_get_three_heartbeats() {
 
         for _ in 0..50 {
             sleep(millis(max / 11)).await;
-            let silence = cluster.node(leader).silence(leader % 3 + 1).unwrap();
+            let silence = cluster.node(leader).internal().silence(leader % 3 + 1).unwrap();
             assert!(silence <= millis(max / 3 + 2), "{silence:?} with a timeout of {max} ms");
         }
     }

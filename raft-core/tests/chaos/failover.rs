@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use raft_core::Config;
+use raft_core::internal::testing::simulate_on_this_thread;
 use raft_core::membership::NodeId;
-use raft_core::testing::{Cluster, LogKind, simulate_on_this_thread};
+use raft_core::testing::{Cluster, LogKind};
 use raft_core_base::disk::sim::Crash;
 use tokio::time::{Instant, sleep};
 

@@ -4,10 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use raft_core::error::{CommandError, ProposeError, SubscriptionError};
+use raft_core::internal::testing::simulate_on_this_thread;
 use raft_core::membership::NodeId;
-use raft_core::testing::{
-    Cluster, ClusterPlan, Crash, LogKind, Random, TypedCluster, simulate_on_this_thread,
-};
+use raft_core::testing::{Cluster, ClusterPlan, Crash, LogKind, Random, TypedCluster};
 use raft_core::{Answer, Context, Position, StateMachine};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
@@ -167,7 +166,8 @@ async fn a_damaged_or_foreign_file_ends_the_subscription_instead_of_misleading_i
 
 #[tokio::test(start_paused = true)]
 async fn replies_stay_within_their_limit_and_give_way_to_a_low_disk() {
-    let mut service = Service::start(plan(1).keep_reply_bytes(4 * MIB as u64)).await;
+    let plan = plan(1).configure(|_, config| config.keep_reply_bytes = 4 * MIB as u64);
+    let mut service = Service::start(plan).await;
     service.write(32, MIB / 4).await;
     assert!((4 * MIB..6 * MIB).contains(&service.stored_bytes()));
     assert_eq!(service.follow(1, service.answers[15].position).await, 16);
@@ -181,7 +181,8 @@ async fn replies_stay_within_their_limit_and_give_way_to_a_low_disk() {
 
 #[tokio::test(start_paused = true)]
 async fn the_log_is_kept_as_far_as_it_is_set_and_the_replies_go_with_it() {
-    let plan = plan(1).keep_log_bytes(2 * MIB as u64).configure(|_, config| {
+    let plan = plan(1).configure(|_, config| {
+        config.keep_log_bytes = 2 * MIB as u64;
         config.keep_entries = 0;
         config.segment_bytes = MIB as u64;
     });
@@ -222,7 +223,8 @@ async fn a_member_that_has_installed_a_snapshot_resumes_only_after_it() {
 #[tokio::test(start_paused = true)]
 async fn a_long_reply_is_repeated_after_a_restart_of_all_and_else_its_position_is_known() {
     for (has_table, keep_bytes) in [(false, u64::MAX), (true, u64::MAX), (false, 0), (true, 0)] {
-        let plan = plan(3).keep_reply_bytes(keep_bytes).keep_old_rules(!has_table);
+        let plan = plan(3).keep_old_rules(!has_table);
+        let plan = plan.configure(move |_, config| config.keep_reply_bytes = keep_bytes);
         let mut service = Service::start(plan).await;
         if has_table {
             service.cluster.node(1).set_key_limits(100, LONG * 10, LONG).await.unwrap();

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use raft_core::error::StopReason;
-use raft_core::testing::{Cluster, LogKind, simulate_on_this_thread};
+use raft_core::internal::testing::simulate_on_this_thread;
+use raft_core::testing::{Cluster, LogKind};
 use tokio::time::{sleep, timeout};
 
 use super::ledger::Ledgers;

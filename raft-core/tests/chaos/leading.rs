@@ -4,9 +4,10 @@ use std::future::pending;
 use std::time::Duration;
 
 use raft_core::command::codec;
+use raft_core::internal::testing::simulate_on_this_thread;
 use raft_core::leader::{LeaderTask, Timers, TypedLead};
 use raft_core::membership::{NodeId, Role};
-use raft_core::testing::{Cluster, LogKind, TypedCluster, simulate_on_this_thread};
+use raft_core::testing::{Cluster, LogKind, TypedCluster};
 use raft_core::{Config, Context, Position, StateMachine};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};

@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use raft_core::ReadLevel;
 use raft_core::error::ReadError;
-use raft_core::testing::{
-    Cluster, ClusterPlan, LogKind, ShiftedClock, WallClock, simulate_on_this_thread,
-};
+use raft_core::internal::testing::{ShiftedClock, WallClock, simulate_on_this_thread};
+use raft_core::testing::{Cluster, ClusterPlan, LogKind};
 use tokio::time::{Instant, advance, sleep};
 
 use super::leading::{Order, order, rung, running};

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use raft_core::internal::testing::simulate_on_this_thread;
 use raft_core::membership::{NodeId, Role};
-use raft_core::testing::{Cluster, ClusterPlan, LogKind, simulate_on_this_thread};
+use raft_core::testing::{Cluster, ClusterPlan, LogKind};
 use raft_core::{Config, Event, ReadLevel};
 
 use super::ledger::Ledgers;
@@ -188,10 +189,11 @@ async fn a_follower_does_not_count_on_a_leader_that_has_lost_its_quorum() {
     let others = without(&cluster, &[leader]);
     let (follower, rest) = others.split_first().unwrap();
     let follower = cluster.node(*follower);
-    cluster.wait("the leader to answer", || follower.reaches_leader()).await;
+    cluster.wait("the leader to answer", || follower.internal().reaches_leader()).await;
     cluster.partition(&[&[leader, follower.status().node_id], rest]);
     // Its appends still arrive, so that the follower does not know better by itself.
-    let is_doubted = || follower.status().leader == Some(leader) && !follower.reaches_leader();
+    let is_doubted =
+        || follower.status().leader == Some(leader) && !follower.internal().reaches_leader();
     cluster.wait("the leader to be doubted", is_doubted).await;
 }
 

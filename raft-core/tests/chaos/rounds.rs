@@ -9,8 +9,9 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::poll;
 use raft_core::error::ProposeError;
+use raft_core::internal::testing::simulate_on_this_thread;
 use raft_core::membership::NodeId;
-use raft_core::testing::{Cluster, LogKind, TypedCluster, simulate_on_this_thread};
+use raft_core::testing::{Cluster, LogKind, TypedCluster};
 use raft_core::{Context, Node, Position, ReadLevel, StateMachine};
 use serde::{Deserialize, Serialize};
 use tokio::task::yield_now;
@@ -85,8 +86,8 @@ async fn each_command_of_a_round_is_held_to_its_own_term() {
     begin_slow_round(&three).await;
 
     let (current, stale, free) = tokio::join!(
-        leader.propose_in_term(term, Bytes::from("current"), TIMEOUT),
-        leader.propose_in_term(term - 1, Bytes::from("stale"), TIMEOUT),
+        leader.internal().propose_in_term(term, Bytes::from("current"), TIMEOUT),
+        leader.internal().propose_in_term(term - 1, Bytes::from("stale"), TIMEOUT),
         leader.propose(Bytes::from("free"), TIMEOUT),
     );
     assert!(matches!(stale, Err(ProposeError::NotLeader { .. })), "{stale:?}");
@@ -119,7 +120,7 @@ async fn a_queued_command_goes_to_the_next_leader_unless_it_names_a_term() {
 
     let (free, fenced, transferred) = tokio::join!(
         leader.propose(Bytes::from("free"), TIMEOUT),
-        leader.propose_in_term(leader.status().term, Bytes::from("fenced"), TIMEOUT),
+        leader.internal().propose_in_term(leader.status().term, Bytes::from("fenced"), TIMEOUT),
         leader.transfer_leadership(Some(three.follower_id)),
     );
     transferred.unwrap();

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use raft_core::error::StopReason;
-use raft_core::testing::{Cluster, LogKind, simulate_on_this_thread};
+use raft_core::internal::testing::simulate_on_this_thread;
+use raft_core::testing::{Cluster, LogKind};
 use raft_core::{Context, StateMachine};
 use raft_core_base::disk::sim::Fault;
 use serde::{Deserialize, Serialize};

@@ -14,10 +14,10 @@ use bytes::Bytes;
 use prost::Message as _;
 use raft_core::Position;
 use raft_core::error::StartError;
-use raft_core::membership::NodeId;
-use raft_core::testing::{
+use raft_core::internal::testing::{
     Durable, Environment, LogOpener, LogPosition, LogState, LogStats, LogStore, OpenedLog, Record,
 };
+use raft_core::membership::NodeId;
 use telegraph_proto::raft::entry::Payload;
 use telegraph_proto::raft::{Entry, Vote};
 

@@ -22,11 +22,11 @@ async fn a_backup_writes_no_snapshot_and_leaves_the_way_back_open() {
     let saved = node.begin_backup(TIMEOUT).await.unwrap().save(&file).await.unwrap();
     assert_eq!(verify_backup(&file).unwrap(), saved);
     assert_eq!(node.status().snapshot, None);
-    assert!(node.owns_backup(&file).unwrap());
+    assert!(node.internal().owns_backup(&file).unwrap());
     cluster.halt_each(1..=3).await;
     backup_before(&cluster.data_dir(id), &cluster.scratch("before"), mistake).unwrap();
     let new = risen(&cluster, &file, &["mistake".into()]).await;
-    assert!(!new.node(1).owns_backup(&file).unwrap());
+    assert!(!new.node(1).internal().owns_backup(&file).unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use raft_core::error::{StartError, StopReason};
 use raft_core::membership::NodeId;
-use raft_core::{Config, Event, Node, Position, ReadLevel};
+use raft_core::{Config, Event, NodeBuilder, Position, ReadLevel};
 use telegraph_test_support::{until, until_some};
 use tokio::time::timeout;
 
@@ -132,7 +132,7 @@ async fn a_copy_of_a_data_directory_ends_while_the_original_works_on() {
     cluster.start(original).await;
     cluster.leader().await;
     let config = Config { data_dir: place(&cluster, original), ..cluster.config(original) };
-    let clone = Node::start(config, Journal(Kept::default())).await.unwrap();
+    let clone = NodeBuilder::from(config).start_on_disk(Journal(Kept::default())).await.unwrap();
     let reason = timeout(TIMEOUT, clone.stopped()).await.unwrap();
     assert!(matches!(reason, StopReason::Retired(_)), "{reason}");
     let commands = cluster.propose_many(original, "with the original", 5).await;
@@ -174,7 +174,7 @@ async fn a_copy_learns_what_it_is_from_members_that_were_started_often() {
         cluster.start(id).await;
     }
     let config = Config { data_dir: place(&cluster, original), ..cluster.config(original) };
-    let clone = Node::start(config, Journal(Kept::default())).await.unwrap();
+    let clone = NodeBuilder::from(config).start_on_disk(Journal(Kept::default())).await.unwrap();
     let reason = timeout(TIMEOUT, clone.stopped()).await.unwrap();
     assert!(matches!(reason, StopReason::Retired(_)), "{reason}");
 }
@@ -188,7 +188,7 @@ async fn a_copy_of_a_running_members_directory_ends_and_not_the_original() {
         let held = Kept::default();
         held.with(|kept| *kept = backup.held.clone());
         let config = Config { data_dir: place(&cluster, original), ..cluster.config(original) };
-        let clone = Node::start(config, Journal(held)).await.unwrap();
+        let clone = NodeBuilder::from(config).start_on_disk(Journal(held)).await.unwrap();
         let reason = timeout(TIMEOUT, clone.stopped()).await.unwrap();
         assert!(
             matches!(&reason, StopReason::Retired(why) if why.contains("still runs")),

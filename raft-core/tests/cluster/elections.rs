@@ -159,8 +159,9 @@ async fn a_command_for_a_term_is_proposed_by_its_leader_or_by_nobody() {
     let follower = cluster.follower().await;
     let term = cluster.node(leader).status().term;
     let command = Bytes::from_static(b"fenced");
-    let propose =
-        async |id, term| cluster.node(id).propose_in_term(term, command.clone(), TIMEOUT).await;
+    let propose = async |id, term| {
+        cluster.node(id).internal().propose_in_term(term, command.clone(), TIMEOUT).await
+    };
     let refused = propose(follower, term).await.unwrap_err();
     assert!(matches!(&refused, ProposeError::NotLeader { leader: Some(l) } if l.id == leader));
     assert!(!refused.may_have_happened());

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use raft_core::command::codec::{self, Undecodable};
 use raft_core::error::{CommandError, ProposeError, ReplyError, StartError};
+use raft_core::internal::testing::Environment;
 use raft_core::membership::Member;
 use raft_core::offline::backup::{Tail, backup};
 use raft_core::offline::restore::{Restore, restore};
-use raft_core::testing::{Environment, Network, assert_schema};
+use raft_core::testing::{Network, assert_schema};
 use raft_core::{Context, Event, Node, StateMachine, TypedNode};
 use serde::{Deserialize, Serialize};
 use telegraph_test_support::until;
@@ -243,7 +244,7 @@ async fn as_leader(
     let attempts = async {
         loop {
             let (status, payload) = (leader.status(), codec::encode(command)?);
-            match leader.propose_in_term(status.term, payload, TIMEOUT).await {
+            match leader.internal().propose_in_term(status.term, payload, TIMEOUT).await {
                 Err(ProposeError::NotLeader { .. }) => {}
                 outcome => return Ok(outcome?.answer::<u64>().map(drop)?),
             }

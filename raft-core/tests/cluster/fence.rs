@@ -20,7 +20,9 @@ fn damage(cluster: &Cluster, id: NodeId, commands: usize) {
 }
 
 fn fenced(cluster: &Cluster) -> Vec<NodeId> {
-    Vec::from_iter(cluster.running().into_iter().filter(|id| cluster.node(*id).is_fenced()))
+    Vec::from_iter(
+        cluster.running().into_iter().filter(|id| cluster.node(*id).internal().is_fenced()),
+    )
 }
 
 /// Lets one reply of a replica be wrong, and waits for its fence. Returns the other members.

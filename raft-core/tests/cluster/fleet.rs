@@ -8,9 +8,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use raft_core::error::StartError;
+use raft_core::internal::testing::Tcp;
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, ClusterId, NodeId, Role};
-use raft_core::testing::{Cluster, Tcp};
+use raft_core::testing::Cluster;
 use raft_core::{Config, Event, Node, Status};
 use telegraph_test_support::{until, until_some};
 use tokio::time::timeout;

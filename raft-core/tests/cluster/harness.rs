@@ -11,8 +11,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use raft_core::error::{BootstrapError, StartError};
+use raft_core::internal::testing::{Tcp, simulate_on_this_thread};
 use raft_core::membership::{ClusterId, Member, MemberRecord, NodeId, Role, cluster_id};
-use raft_core::testing::{self, LogKind, Tcp};
+use raft_core::testing::{self, LogKind};
 use raft_core::{Applied, Config, Event, Node};
 use telegraph_test_support::{UNSETTLED, retry, until, until_some};
 use tokio::sync::broadcast;
@@ -144,7 +145,7 @@ impl Cluster {
 
     /// The same without threads, sockets or files, for a test with paused time.
     pub(crate) async fn simulated(adjust: impl Fn(&mut Config) + Send + Sync + 'static) -> Cluster {
-        testing::simulate_on_this_thread();
+        simulate_on_this_thread();
         let cluster = Cluster::plan(3, Box::new(adjust), Vec::new(), LogKind::Simulated, false);
         cluster.form().await;
         cluster
@@ -152,7 +153,7 @@ impl Cluster {
 
     /// The same with the rules of 0.1.1, as after an upgrade that is not finished.
     pub(crate) async fn simulated_with_old_rules() -> Cluster {
-        testing::simulate_on_this_thread();
+        simulate_on_this_thread();
         let cluster = Cluster::plan(3, Box::new(|_| {}), Vec::new(), LogKind::Simulated, true);
         cluster.form().await;
         cluster
@@ -170,7 +171,7 @@ impl Cluster {
         .await;
         // The leader writes this entry by itself, so it would otherwise appear amid a test.
         until("the switch to the new rules", async || {
-            let has_switched = |id| self.node(id).is_upgrade_finished();
+            let has_switched = |id| self.node(id).internal().is_upgrade_finished();
             self.keep_old_rules || self.running().into_iter().all(has_switched)
         })
         .await;

@@ -129,20 +129,22 @@ async fn a_leader_ends_the_old_rules_by_itself_and_before_its_first_command() {
     let start = async |has_old_rules| {
         let builder = Node::builder(1).data_dir(directory.path()).member(1, "127.0.0.1:1");
         let builder = builder.listener(std::net::TcpListener::bind("127.0.0.1:0").unwrap());
-        let builder = raft_core::testing::keep_old_rules(builder.allow_plaintext(), has_old_rules);
+        let builder = builder
+            .allow_plaintext()
+            .configure(|config| config.internal.keep_old_rules = has_old_rules);
         let node = builder.start_on_disk(Journal(Kept::default())).await.unwrap();
         node.bootstrap().await.unwrap();
         node
     };
     let node = start(true).await;
     let old = request(&node, "old", "one").await.unwrap();
-    assert!(!node.is_upgrade_finished());
+    assert!(!node.internal().is_upgrade_finished());
     node.shutdown().await.unwrap();
 
     let node = start(false).await;
     request(&node, "new", "two").await.unwrap();
     assert!(matches!(request(&node, "new", "other").await, Err(ProposeError::KeyReused { .. })));
-    assert!(node.is_upgrade_finished());
+    assert!(node.internal().is_upgrade_finished());
     assert_eq!(request(&node, "old", "one").await.unwrap(), replayed(&old));
 }
 
@@ -153,7 +155,7 @@ async fn only_keys_from_after_the_finished_upgrade_refuse_another_request() {
     let away = cluster.follower().await;
     let old = request(&leader, "old", "one").await.unwrap();
     cluster.halt(away).await;
-    assert!(!leader.is_upgrade_finished());
+    assert!(!leader.internal().is_upgrade_finished());
     leader.finish_upgrade(TIMEOUT).await.unwrap();
     cluster.start(away).await;
     let node = cluster.node(away);
@@ -231,5 +233,5 @@ async fn a_cluster_that_stops_right_after_it_is_formed_has_the_new_rules() {
     cluster.halt(1).await;
     cluster.start(1).await;
     cluster.insist(1, "first").await;
-    assert!(cluster.node(1).is_upgrade_finished());
+    assert!(cluster.node(1).internal().is_upgrade_finished());
 }

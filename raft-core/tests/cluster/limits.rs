@@ -119,7 +119,7 @@ async fn a_command_without_time_left_is_not_proposed() {
         let node = cluster.node(id);
         let mut outcomes = node.propose_batch(["late"; 3], Duration::ZERO).await;
         outcomes.push(node.propose("late", Duration::ZERO).await);
-        outcomes.push(node.propose_in_term(term, "late", Duration::ZERO).await);
+        outcomes.push(node.internal().propose_in_term(term, "late", Duration::ZERO).await);
         for outcome in outcomes {
             let error = outcome.unwrap_err();
             assert!(!error.may_have_happened(), "{error:?}");

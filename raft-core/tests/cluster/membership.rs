@@ -125,7 +125,7 @@ async fn a_removal_that_would_leave_no_majority_is_refused_and_that_of_a_dead_vo
     settled(&cluster).await;
     let dead = cluster.follower().await;
     cluster.halt(dead).await;
-    let health = |id: NodeId| cluster.node(id).quorum_after(None, None).ok();
+    let health = |id: NodeId| cluster.node(id).internal().quorum_after(None, None).ok();
     until("the leader to miss it", async || {
         let counted = cluster.running().into_iter().filter_map(health);
         counted.map(|it| (it.voters, it.answering, it.spare())).eq([(3, 2, Some(0))])

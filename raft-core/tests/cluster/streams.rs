@@ -145,7 +145,8 @@ async fn commands_too_new_for_a_voter_are_held_back_and_it_is_said_by_whom() {
     }
     let leader = cluster.leader().await;
     let term = cluster.node(leader).status().term;
-    let error = cluster.node(leader).propose_in_term(term, newer(), TIMEOUT).await.unwrap_err();
+    let error =
+        cluster.node(leader).internal().propose_in_term(term, newer(), TIMEOUT).await.unwrap_err();
     assert!(matches!(error, ProposeError::VersionNotReadable { .. }), "{error:?}");
     let zero = Command::new("version 0 counts as 1").with_version(0);
     cluster.node(1).propose(zero, TIMEOUT).await.unwrap();

@@ -18,9 +18,7 @@ use thiserror::Error;
 
 #[cfg(feature = "json")]
 pub use crate::codec::json::Json;
-#[doc(hidden)]
 pub use crate::codec::nesting::{with_nesting_levels, within_limits};
-#[doc(hidden)]
 pub use crate::codec::sinks::Outline;
 use crate::codec::sinks::{Expected, InMemory, Outlined};
 use crate::schema::Schema;
@@ -28,7 +26,6 @@ use crate::schema::layout::{Kind, Layout, Node};
 use crate::schema::trace::{intercept, layout_of};
 
 /// Advice for a type that needs a self-describing format.
-#[doc(hidden)]
 pub const REMEDY: &str = "store that part as JSON text with `codec::Json` (\"Storing JSON\" in \
                           raft-core's recipes), or a `Decimal` with `rust_decimal::serde::str`";
 
@@ -71,7 +68,6 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Unencodable> 
 
 /// The enums within a type, as its `Deserialize` numbers their variants. serde counts a variant
 /// with `#[serde(skip)]` when it writes and not when it reads, which shifts all later ones.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Variants {
     enums: Vec<Node>,
@@ -117,7 +113,6 @@ impl Variants {
 }
 
 /// Encodes a command, unless a service would read one of its variants as another.
-#[doc(hidden)]
 pub fn encode_command<C: Serialize>(
     schema: &Schema,
     version: u32,
@@ -136,13 +131,11 @@ pub(crate) fn encode_for<T: Serialize + ?Sized>(
 }
 
 /// Returns whether a value has exactly this encoding.
-#[doc(hidden)]
 pub fn encodes_to(value: &impl Serialize, bytes: &[u8]) -> bool {
     postcard::serialize_with_flavor(value, Expected(bytes)).unwrap_or(false)
 }
 
 /// Returns whether two values have the same integers, lengths and variants, in any order.
-#[doc(hidden)]
 pub fn have_same_outline(one: &impl Serialize, other: &impl Serialize) -> bool {
     let sums = (encode_outlined(one, io::sink()), encode_outlined(other, io::sink()));
     matches!(sums, (Ok(one), Ok(other)) if one.sum == other.sum)
@@ -177,7 +170,6 @@ pub fn encode_to<T: Serialize>(value: &T, to: impl Write) -> Result<(), Unencoda
 }
 
 /// Works like [`encode_to`], and returns a summary by which a decoded copy can be checked.
-#[doc(hidden)]
 pub fn encode_outlined<T: Serialize>(value: &T, to: impl Write) -> Result<Outline, Unencodable> {
     let sink = Outlined { to, outline: Outline::default() };
     encoder::encode(value, sink, REMEDY).map_err(Unencodable)

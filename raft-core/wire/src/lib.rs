@@ -4,7 +4,7 @@
 //! **This crate is internal**, and any release may change it. Use its types through `raft-core` and
 //! `raft-core-client`, which re-export them: a [`Position`](position::Position) of one is a
 //! `Position` of the other. A crate that declares a service's commands for both sides depends on
-//! serde alone.
+//! serde alone. [`public`] lists what users get of the modules that are re-exported.
 //!
 //! # The life of a command's bytes
 //!
@@ -26,13 +26,13 @@ pub mod applied;
 pub mod codec;
 pub mod command;
 pub mod error;
-#[doc(hidden)]
 pub mod flaws;
 pub mod id;
 pub mod key;
 pub mod limits;
 pub mod member;
 pub mod position;
+pub mod public;
 pub mod read_level;
 pub mod request;
 pub mod rpc;

@@ -44,45 +44,42 @@ impl KeyedRequest {
         KeyedRequest { key: key.into(), hash: u64::from_be_bytes(hash) }
     }
 
-    /// Binds a key to a command of a service, which is typed if it has a schema.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn of_command(key: IdempotencyKey, command: &Command, schema: Option<&Schema>) -> Self {
-        match schema {
-            Some(_) => KeyedRequest::of_typed_command(key, command, schema),
-            None => KeyedRequest::marked(key, Method::Exact, command.version, &command.payload),
-        }
-    }
-
-    /// Binds a key to a command that was encoded with `codec`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn of_typed_command(
-        key: IdempotencyKey,
-        Command { payload, version }: &Command,
-        schema: Option<&Schema>,
-    ) -> Self {
-        let (method, bytes) = match schema.and_then(|it| it.ordered(1.max(*version), payload)) {
-            Some(ordered) => (Method::Ordered, ordered),
-            None => (Method::Sorted, sorted(payload.iter().copied())),
-        };
-        KeyedRequest::marked(key, method, *version, &bytes)
-    }
-
     fn marked(key: IdempotencyKey, method: Method, version: u32, bytes: &[u8]) -> KeyedRequest {
         let form = COMMAND_MARK << 16 | (method as u64) << 8 | u64::from(version.max(1) as u8);
         KeyedRequest { key, hash: form << 32 | KeyedRequest::new(key, bytes).hash >> 32 }
     }
+}
 
-    /// Returns whether two hashes stand for the same request. It is `None` for commands of
-    /// different versions or methods, which can be equal although their hashes are not.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn compare_hashes(first: u64, again: u64) -> Option<bool> {
-        let are_commands = first >> 48 == COMMAND_MARK && again >> 48 == COMMAND_MARK;
-        let have_same_form = first >> 32 == again >> 32;
-        (!are_commands || have_same_form).then_some(first == again)
+/// Binds a key to a command of a service, which is typed if it has a schema.
+#[must_use]
+pub fn of_command(key: IdempotencyKey, command: &Command, schema: Option<&Schema>) -> KeyedRequest {
+    match schema {
+        Some(_) => of_typed_command(key, command, schema),
+        None => KeyedRequest::marked(key, Method::Exact, command.version, &command.payload),
     }
+}
+
+/// Binds a key to a command that was encoded with `codec`.
+#[must_use]
+pub fn of_typed_command(
+    key: IdempotencyKey,
+    Command { payload, version }: &Command,
+    schema: Option<&Schema>,
+) -> KeyedRequest {
+    let (method, bytes) = match schema.and_then(|it| it.ordered(1.max(*version), payload)) {
+        Some(ordered) => (Method::Ordered, ordered),
+        None => (Method::Sorted, sorted(payload.iter().copied())),
+    };
+    KeyedRequest::marked(key, method, *version, &bytes)
+}
+
+/// Returns whether two hashes stand for the same request. It is `None` for commands of
+/// different versions or methods, which can be equal although their hashes are not.
+#[must_use]
+pub fn compare_hashes(first: u64, again: u64) -> Option<bool> {
+    let are_commands = first >> 48 == COMMAND_MARK && again >> 48 == COMMAND_MARK;
+    let have_same_form = first >> 32 == again >> 32;
+    (!are_commands || have_same_form).then_some(first == again)
 }
 
 /// The typed reply to a [`KeyedRequest`].
@@ -124,16 +121,16 @@ mod tests {
     fn hash<C: DeserializeOwned + 'static>(value: impl Serialize) -> u64 {
         let schema = Types::new::<C, (), _>(1, |_, bytes| codec::decode(bytes)).describe(None);
         let command = Command::new(codec::encode(&value).unwrap());
-        KeyedRequest::of_command(key(), &command, Some(&schema)).hash
+        of_command(key(), &command, Some(&schema)).hash
     }
 
     /// Each ends with the first bytes of the SHA-256 of `02 01 02`, or of these bytes in order.
     #[test]
     fn hashes_of_commands_are_pinned_because_clusters_store_them() {
         let command = Command::new(vec![2, 1, 2]).with_version(7);
-        assert_eq!(KeyedRequest::of_command(key(), &command, None).hash, 0xc0de_0007_36df_8eaa);
+        assert_eq!(of_command(key(), &command, None).hash, 0xc0de_0007_36df_8eaa);
         assert_eq!(hash::<BTreeSet<u8>>(vec![2_u8, 1]), 0xc0de_0101_36df_8eaa);
-        let undescribed = KeyedRequest::of_typed_command(key(), &command, None);
+        let undescribed = of_typed_command(key(), &command, None);
         assert_eq!(undescribed.hash, 0xc0de_0207_615e_3707);
     }
 
@@ -185,6 +182,6 @@ mod tests {
         assert_eq!(hash::<Old>(Old::Add(300)), hash::<New>(New::Add(Amount(300))));
 
         let by_old_schema = hash::<Old>(New::Sub(0));
-        assert_eq!(KeyedRequest::compare_hashes(by_old_schema, hash::<New>(New::Sub(0))), None);
+        assert_eq!(compare_hashes(by_old_schema, hash::<New>(New::Sub(0))), None);
     }
 }

@@ -24,7 +24,6 @@ pub mod keepalive;
 pub mod packer;
 pub mod propose;
 pub mod propose_stream;
-#[doc(hidden)]
 pub mod query;
 pub mod receipts;
 pub mod reply;

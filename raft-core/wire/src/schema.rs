@@ -22,7 +22,7 @@ pub(crate) mod layout;
 pub(crate) mod ordered;
 mod payload;
 mod probe;
-mod queries;
+pub mod queries;
 mod request;
 mod sample;
 pub(crate) mod specimens;
@@ -36,10 +36,8 @@ pub(crate) mod value;
 mod tests;
 
 pub use change::{SchemaChange, Subject};
-#[doc(hidden)]
 pub use checksum::Checksum;
-pub use description::{Comparison, Schema, Unchecked};
+pub use description::{Comparison, Schema, Unchecked, with_binding_names};
 pub use queries::QueryTypes;
-#[doc(hidden)]
 pub use stored_form::StoredForm;
-pub use types::Types;
+pub use types::{Types, accepted_digests, find_flaws, with_flaws};

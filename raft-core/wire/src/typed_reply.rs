@@ -38,25 +38,23 @@ pub enum TypedReply<R> {
 impl<R: Serialize> TypedReply<R> {
     /// Encodes the reply. A reply that cannot be encoded becomes [`TypedReply::Unencodable`].
     pub fn encode(&self) -> Bytes {
-        self.encode_with(codec::encode).unwrap_or(Bytes::from_static(&[UNENCODABLE]))
-    }
-
-    /// Encodes the reply with an encoder that may check more, and returns its error.
-    #[doc(hidden)]
-    pub fn encode_with(
-        &self,
-        encode: impl FnOnce(&R) -> Result<Vec<u8>, Unencodable>,
-    ) -> Result<Bytes, Unencodable> {
-        Ok(match self {
-            TypedReply::Reply(reply) => [&[REPLY], encode(reply)?.as_slice()].concat().into(),
-            TypedReply::Undecodable => Bytes::from_static(&[UNDECODABLE]),
-            TypedReply::Unencodable => Bytes::from_static(&[UNENCODABLE]),
-        })
+        encode_with(self, codec::encode).unwrap_or(Bytes::from_static(&[UNENCODABLE]))
     }
 }
 
+/// Encodes the reply with an encoder that may check more, and returns its error.
+pub fn encode_with<R>(
+    reply: &TypedReply<R>,
+    encode: impl FnOnce(&R) -> Result<Vec<u8>, Unencodable>,
+) -> Result<Bytes, Unencodable> {
+    Ok(match reply {
+        TypedReply::Reply(reply) => [&[REPLY], encode(reply)?.as_slice()].concat().into(),
+        TypedReply::Undecodable => Bytes::from_static(&[UNDECODABLE]),
+        TypedReply::Unencodable => Bytes::from_static(&[UNENCODABLE]),
+    })
+}
+
 /// Returns whether an encoded reply says that its command changed nothing.
-#[doc(hidden)]
 #[must_use]
 pub fn is_void(reply: &[u8]) -> bool {
     reply == [UNDECODABLE]

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use raft_core::Config;
-use raft_core::testing::{Environment, Record};
+use raft_core::internal::testing::{Environment, Record};
 use telegraph_benches::median;
 
 use crate::growth::Figures;

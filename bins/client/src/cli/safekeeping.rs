@@ -6,7 +6,7 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 use telegraph_interface::commands::storage::ExportFormat;
 use telegraph_sdk::client::recovery::KeyChoice;
-use telegraph_sdk::local_file::parse_path;
+use telegraph_sdk::internal::local_file::parse_path;
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum Safekeeping {

@@ -16,9 +16,9 @@ use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::blocking;
+use telegraph_sdk::internal::local_file::blocking;
+use telegraph_sdk::internal::profile::{Profile, ProfileError};
 use telegraph_sdk::options::Options;
-use telegraph_sdk::profile::{Profile, ProfileError};
 
 use crate::cli::Global;
 use crate::cli::rest_body::RestCall;
@@ -40,7 +40,7 @@ pub(super) async fn register(
     let password =
         secrets::new(global.password_file.as_deref(), "--password-file", &t!("password"))?;
     let owner = Profile::settings_of(client.directory()).and_then(|it| it.username);
-    let vault = client.profile().vault().map_err(ClientError::from)?;
+    let vault = client.internal().profile().vault().map_err(ClientError::from)?;
     if owner.as_ref() == Some(&username) && vault.is_some_and(|it| !it.is_unconfirmed()) {
         let code = link.map_or(invitation.map(Secret), |it| it.code().cloned());
         Box::pin(client.register_again(&password, code)).await?;
@@ -50,7 +50,7 @@ pub(super) async fn register(
             .map(|()| 0);
     }
     // If this command is interrupted before it prints the code, the web UI shows it.
-    client.keep_code_of_registration().await;
+    client.internal().keep_code_of_registration().await;
     let enrolled = match &link {
         Some(link) => {
             let outcome = client.register_at(&username, &password, link).await;
@@ -122,8 +122,8 @@ pub(super) async fn rest_body(
     let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
     client.unlock(&password(global.password_file.as_deref())?).await?;
     let body = match call {
-        RestCall::Login { address } => json!(client.login_body(address).await?),
-        RestCall::Reconnect { address } => json!(client.reconnect_body(address).await?),
+        RestCall::Login { address } => json!(client.internal().login_body(address).await?),
+        RestCall::Reconnect { address } => json!(client.internal().reconnect_body(address).await?),
     };
     Ok(body.to_string())
 }

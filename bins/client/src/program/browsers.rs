@@ -8,8 +8,8 @@ use telegraph_interface::text::time::in_utc;
 use telegraph_interface::{CommandError, output};
 use telegraph_page::browsers::{Browser, Browsers};
 use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::options::Options;
-use telegraph_sdk::profile::Profile;
 
 use crate::cli::remote::BrowsersAction;
 use crate::program::access::{locate, parse_name};

@@ -17,11 +17,12 @@ use telegraph_page::browsers::Browsers;
 use telegraph_proto::account::Username;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::client::recovery::KeyChoice;
-use telegraph_sdk::error::{CONFLICT, ClientError};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::exit_code::CONFLICT;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::password::Password;
-use telegraph_sdk::profile::Profile;
 
 use crate::cli::Global;
 use crate::cli::safekeeping::{PasswordChange, Recovery};

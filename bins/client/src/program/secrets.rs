@@ -8,7 +8,7 @@ use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file;
+use telegraph_sdk::internal::local_file;
 use telegraph_sdk::password::{MIN_PASSWORD_BYTES, Password, PasswordError};
 
 use crate::cli::safekeeping::Archive;

@@ -7,8 +7,8 @@ use telegraph_interface::config::Setting;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::text::language::phrase;
 use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::options::Options;
-use telegraph_sdk::profile::Profile;
 use telegraph_sdk::trust::{Trust, TrustError};
 
 use crate::cli::{Global, Strangers};

@@ -12,7 +12,7 @@ use telegraph_interface::output::stdout;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::response::row::MessageRow;
 use telegraph_interface::text::language::t;
-use telegraph_sdk::error::{ERROR, TEMPORARY};
+use telegraph_sdk::internal::exit_code::{ERROR, TEMPORARY};
 
 use crate::cli::Global;
 

@@ -173,7 +173,7 @@ impl Prompt {
 
     /// Gives the last messages time to be delivered, and reports how far they have come.
     pub(super) async fn await_delivery(&mut self) {
-        let limit = self.client.managers().distance().extend(DELIVERY_TIMEOUT);
+        let limit = self.client.managers().internal().distance().extend(DELIVERY_TIMEOUT);
         let arrive = async {
             for id in self.updates.message_ids() {
                 let _ = self.messenger.wait_for(id, DeliveryStage::Delivered, limit).await;

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use telegraph_sdk::error::ERROR;
+use telegraph_sdk::internal::exit_code::ERROR;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;

@@ -142,7 +142,9 @@ async fn perform_task(client: Client, task: Task, loads_sent: bool) -> TaskResul
             let (to, text, reply) = (to.to_string(), text.clone(), reply.clone());
             send(&client, Outgoing { to, text, reply, ..Outgoing::default() }, loads_sent).await
         }
-        Task::Lookup(who) => client.expect_user(who).await.map(|_| TaskOutput::UserExists),
+        Task::Lookup(who) => {
+            client.internal().expect_user(who).await.map(|_| TaskOutput::UserExists)
+        }
         Task::Perform(request) => {
             perform(&client, request.clone()).await.map(|it| TaskOutput::Response(it.into()))
         }

@@ -76,7 +76,7 @@ async fn an_open_page_follows_the_heartbeats_among_few_people_and_among_two_thou
     stream::iter(1..2000).for_each_concurrent(256, |it| page.bring_online(it)).await;
     page.online.focus(Some("person-9000".into()));
     page.shows("person-1").await;
-    let (before, pulses) = (page.polls(), page.online.client.managers().pulses());
+    let (before, pulses) = (page.polls(), page.online.client.managers().internal().pulses());
     for person in 9000..9048 {
         page.bring_online(person).await;
         page.beat().await;

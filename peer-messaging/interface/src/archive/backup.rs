@@ -10,11 +10,13 @@ use peer_messaging::link::ContactLink;
 use peer_messaging::{Messenger, Restore};
 use raft_core_base::disk::{Disk as _, RealDisk, text};
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::failed;
+use telegraph_sdk::internal::local_file::failed;
+use telegraph_sdk::internal::profile::settings::Settings;
+use telegraph_sdk::internal::profile::vault::Vault;
+use telegraph_sdk::internal::profile::{
+    AUTHORITY, Profile, ProfileError, RESTORING, STORE, STORE_FILES,
+};
 use telegraph_sdk::password::Password;
-use telegraph_sdk::profile::settings::Settings;
-use telegraph_sdk::profile::vault::Vault;
-use telegraph_sdk::profile::{AUTHORITY, Profile, ProfileError, RESTORING, STORE, STORE_FILES};
 
 use crate::archive::container::{self, Purpose, Reader, invalid, read_part};
 use crate::text::language::{Phrase, phrase};

@@ -12,9 +12,9 @@ use peer_messaging::MAX_PART_BYTES;
 use peer_messaging::file::FileError;
 use serde::{Deserialize, Serialize};
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::{self, failed};
+use telegraph_sdk::internal::local_file::{self, failed};
+use telegraph_sdk::internal::unix_ms;
 use telegraph_sdk::password::Password;
-use telegraph_sdk::unix_ms;
 
 use crate::log_target::LOG;
 use crate::memory;
@@ -249,6 +249,6 @@ mod tests {
     #[test]
     fn a_failed_read_is_not_called_damage() {
         let error = Reader::of_plain(File::open("/").unwrap(), Purpose::Backup).err().unwrap();
-        assert!(telegraph_sdk::error::chain(&error).contains("directory"), "{error}");
+        assert!(telegraph_sdk::internal::chain(&error).contains("directory"), "{error}");
     }
 }

@@ -15,7 +15,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use telegraph_proto::account::AccountId;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::{self, failed};
+use telegraph_sdk::internal::local_file::{self, failed};
 use telegraph_sdk::password::Password;
 use tokio::runtime::Handle;
 

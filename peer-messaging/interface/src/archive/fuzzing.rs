@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, Cursor};
 use std::path::Path;
 
-use telegraph_sdk::profile::{Profile, RESTORING};
+use telegraph_sdk::internal::profile::{Profile, RESTORING};
 
 use crate::archive::backup::unpack;
 use crate::archive::container::{Purpose, Reader, invalid};

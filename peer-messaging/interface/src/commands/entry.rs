@@ -37,7 +37,7 @@ pub(super) trait Reply {
 /// - An `async fn` is a command. Its body becomes `perform`, and returns a `Result` with one of the
 ///   replies in `OneOf`. `#[user]` names the field in which `@bob` means `bob`, and `#[traits]`
 ///   sets fields of [`Traits`].
-/// - A plain `fn` is a reply. Its body borrows the fields, and becomes [`Reply::text`].
+/// - A plain `fn` is a reply. Its body borrows the fields, and becomes `Reply::text`.
 macro_rules! entries {
     () => {};
     (

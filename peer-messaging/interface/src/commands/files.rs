@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::{self, blocking, failed, parse_path};
+use telegraph_sdk::internal::local_file::{self, blocking, failed, parse_path};
 
 use crate::commands::arguments::{MessageRef, find};
 use crate::commands::entry::{Reply, entries};

@@ -42,7 +42,7 @@ entries!(
         if let Scope::With(name) = &scope
             && messenger.page(&scope, Page::From(0), 1).await?.is_empty()
             && !messenger.is_known(&name.parse()?)
-            && let Some(account_id) = client.expect_user(&name.parse()?).await?
+            && let Some(account_id) = client.internal().expect_user(&name.parse()?).await?
         {
             scope = Scope::With(account_id);
         }

@@ -12,7 +12,7 @@ use peer_messaging::{AmendError, ComposeError, DeliveryStage, Message, MessageId
 use telegraph_proto::account::Username;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::{self, blocking};
+use telegraph_sdk::internal::local_file::{self, blocking};
 
 use crate::commands::arguments::{MessageRef, TargetStage, find};
 use crate::commands::conversations::trying;

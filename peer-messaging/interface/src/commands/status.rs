@@ -5,9 +5,9 @@ use peer_messaging::conversation::Scope;
 use peer_messaging::{MessengerError, StoreHealth};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
-use telegraph_sdk::PortMapping;
 use telegraph_sdk::client::{Client, WhoAmI};
-use telegraph_sdk::error::{self, ClientError};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::{PortMapping, exit_code};
 use telegraph_sdk::session::SessionState;
 
 use crate::commands::arguments::{MessageRef, TargetStage, find};
@@ -66,7 +66,7 @@ entries!(
             receipts: options.read_receipts,
             typing: options.typing,
             accept_all: options.accept_all,
-            port_mapping: client.port_mapping().await,
+            port_mapping: client.internal().port_mapping().await,
             reach: Reach::of(client, &messenger).await,
             pending: who.pending.unwrap_or(0),
             unread: messenger.count_unread(&Scope::Contacts).await?.0,
@@ -235,10 +235,10 @@ impl SendStatus {
     pub(crate) fn exit_code(&self) -> u8 {
         match &self.progress.cause {
             _ if self.done => 0,
-            Some(cause) if cause.code == "not-accepted" => error::NOT_ACCEPTED,
-            Some(cause) if cause.code == "contact-gone" => error::TEMPORARY,
-            None if self.progress.stage != "cancelled" => error::TEMPORARY,
-            _ => error::ERROR,
+            Some(cause) if cause.code == "not-accepted" => exit_code::NOT_ACCEPTED,
+            Some(cause) if cause.code == "contact-gone" => exit_code::TEMPORARY,
+            None if self.progress.stage != "cancelled" => exit_code::TEMPORARY,
+            _ => exit_code::ERROR,
         }
     }
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::blocking;
+use telegraph_sdk::internal::local_file::blocking;
 use telegraph_sdk::password::Password;
 
 use crate::archive::backup;
@@ -68,7 +68,8 @@ entries!(
     #[derive(Args)]
     #[traits(is_long = true)]
     async fn Compact(client: &Client) -> OneOf<Phrase> {
-        let (messenger, store) = (client.messenger().await?, client.profile().store_file());
+        let (messenger, store) =
+            (client.messenger().await?, client.internal().profile().store_file());
         let files = [store.with_added_extension("wal"), store];
         let taken =
             || size(files.iter().flat_map(|it| it.metadata()).map(|it| it.blocks() * 512).sum());
@@ -121,7 +122,7 @@ entries!(
         #[schemars(with = "String")] passphrase: Secret,
     ) -> OneOf<Phrase> {
         let (profile, messenger, owner) =
-            (client.profile().clone(), client.messenger().await?, client.link().await?);
+            (client.internal().profile().clone(), client.messenger().await?, client.link().await?);
         let done = phrase!("backed-up", path = path.display());
         blocking(move || {
             backup::write(&profile, &messenger, &owner, &path, &Password::new(&passphrase.0)?)

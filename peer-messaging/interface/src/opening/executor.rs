@@ -7,12 +7,13 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use telegraph_sdk::client::Client;
-use telegraph_sdk::error::{CONFLICT, ClientError};
+use telegraph_sdk::error::ClientError;
 use telegraph_sdk::event::ClientEvent;
+use telegraph_sdk::internal::exit_code::CONFLICT;
+use telegraph_sdk::internal::profile::ProfileError;
 use telegraph_sdk::managers::ManagerClient;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::password::Password;
-use telegraph_sdk::profile::ProfileError;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 use tokio::time::timeout;
@@ -72,7 +73,7 @@ impl Drop for Warnings {
     fn drop(&mut self) {
         let mut all = std::mem::take(&mut *self.replied());
         let events = self.source.iter_mut().flat_map(|(managers, events)| {
-            waiting(events).into_iter().chain(managers.take_new_authorities())
+            waiting(events).into_iter().chain(managers.internal().take_new_authorities())
         });
         for event in events {
             match &event {
@@ -229,7 +230,7 @@ impl Executor {
         let Some(client) = &self.client else { return };
         let (Ok(messenger), deadline) = (
             client.messenger().await,
-            Instant::now() + client.managers().distance().extend(DELIVERY_TIMEOUT),
+            Instant::now() + client.managers().internal().distance().extend(DELIVERY_TIMEOUT),
         ) else {
             return;
         };
@@ -249,7 +250,7 @@ impl Executor {
     /// Goes offline, and prints the warnings that arose meanwhile.
     pub async fn finish(self) -> Result<(), CommandError> {
         let Some(client) = &self.client else { return Ok(()) };
-        let jump = client.clock_jump_ms().await;
+        let jump = client.internal().clock_jump_ms().await;
         self.warnings.replied().extend(jump.map(obstacles::of_clock));
         client.go_offline().await.map_err(CommandError::from)
     }

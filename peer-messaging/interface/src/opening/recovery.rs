@@ -7,7 +7,7 @@ use telegraph_proto::account::Username;
 use telegraph_proto::verifier;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::profile::Profile;
+use telegraph_sdk::internal::profile::Profile;
 
 use crate::response::reach;
 
@@ -27,7 +27,7 @@ pub async fn has_weak_code(client: &Client) -> bool {
 pub async fn recovery_command(client: &Client, username: Option<&Username>) -> String {
     let own = username.cloned().or_else(|| Profile::settings_of(client.directory())?.username);
     let name = own.map(|it| it.to_string()).unwrap_or_default();
-    let (managers, fingerprints) = client.way_back().await;
+    let (managers, fingerprints) = client.internal().way_back().await;
     let line = |it| {
         format!("telegraph recover {name} --new-key --manager '{managers}' --ca-fingerprint {it}")
     };
@@ -43,7 +43,7 @@ pub async fn announce_new_key(client: &Client) -> Result<(), ClientError> {
     let messenger = client.messenger().await?;
     let mut left = messenger.contacts().await.unwrap_or_default();
     left.retain(|it| it.standing == ContactStanding::Known && !it.is_self);
-    let deadline = Instant::now() + client.managers().distance().extend(CALLING_TIME);
+    let deadline = Instant::now() + client.managers().internal().distance().extend(CALLING_TIME);
     while !left.is_empty() && Instant::now() < deadline {
         tokio::time::sleep(INTERVAL).await;
         left.retain(|it| reach::path(&messenger, &it.with).is_none());

@@ -6,7 +6,9 @@ use std::{fmt, io};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use telegraph_sdk::error::{ClientError, ERROR, USAGE, chain};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::chain;
+use telegraph_sdk::internal::exit_code::{ERROR, USAGE};
 
 use crate::text::language::{Language, Phrase, phrase};
 
@@ -18,7 +20,6 @@ pub struct CommandError {
     pub exit_code: u8,
     /// Description in English.
     pub message: String,
-    #[doc(hidden)]
     #[serde(flatten)]
     pub phrase: Phrase,
 }
@@ -30,7 +31,6 @@ impl CommandError {
     }
 }
 
-#[doc(hidden)]
 impl CommandError {
     pub fn new(exit_code: u8, phrase: Phrase) -> Self {
         Self { exit_code, message: phrase.english(), phrase }

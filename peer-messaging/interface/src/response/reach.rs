@@ -6,8 +6,8 @@ use peer_messaging::reach::{Obstacle, Path, Proxy};
 use peer_messaging::{Correspondent, Messenger};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use telegraph_sdk::PortMapping;
 use telegraph_sdk::client::{Client, Reachability};
+use telegraph_sdk::internal::PortMapping;
 
 use crate::text::language::{Phrase, phrase, t};
 
@@ -82,7 +82,7 @@ impl Reach {
 
 /// Returns [`Reach::warning`] for the present state.
 pub async fn warning(client: &Client, messenger: &Messenger) -> Option<Phrase> {
-    Reach::of(client, messenger).await.warning(&client.port_mapping().await)
+    Reach::of(client, messenger).await.warning(&client.internal().port_mapping().await)
 }
 
 /// Names the proxy that is used, or the variable that is not, to explain a failed connection.

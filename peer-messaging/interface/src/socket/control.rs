@@ -21,8 +21,8 @@ use raft_core_net::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use telegraph_sdk::client::Client;
-use telegraph_sdk::error::TEMPORARY;
-use telegraph_sdk::profile::Profile;
+use telegraph_sdk::internal::exit_code::TEMPORARY;
+use telegraph_sdk::internal::profile::Profile;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::Semaphore;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use telegraph_sdk::client::Client;
-use telegraph_sdk::error::{CONFLICT, ClientError};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::exit_code::CONFLICT;
 use tokio::sync::{broadcast, watch};
 
 use crate::commands::{Request, Response};

@@ -32,7 +32,6 @@ pub struct Phrase {
 }
 
 /// Creates a [`Phrase`] from its code and arguments, each `name` or `name = value`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! phrase {
     (@value $name:ident) => { $name };
@@ -49,7 +48,6 @@ macro_rules! phrase {
 }
 
 /// Returns the text of a [`phrase!`] in the language of this process.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! t {
     ($($all:tt)*) => { $crate::text::language::phrase!($($all)*).to_string() };
@@ -81,7 +79,6 @@ impl Language {
     }
 
     /// Returns the text of a phrase, if the catalogue has it. The argument `count` selects plurals.
-    #[doc(hidden)]
     pub fn text(self, phrase: &Phrase) -> Option<String> {
         type Catalogue = LazyLock<FluentBundle<FluentResource>>;
         static ENGLISH: Catalogue =

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use chrono::{
     DateTime, FixedOffset, Local, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone, Utc,
 };
-use telegraph_sdk::unix_ms as now;
+use telegraph_sdk::internal::unix_ms as now;
 
 use crate::text::language::{Phrase, phrase, t};
 

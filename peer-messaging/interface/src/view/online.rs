@@ -19,7 +19,7 @@ use telegraph_proto::account::Username;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::event::ClientEvent;
-use telegraph_sdk::managers::pulse::Pulse;
+use telegraph_sdk::internal::pulse::Pulse;
 use telegraph_sdk::session::SessionState;
 use tokio::sync::{Notify, broadcast, watch};
 use tokio::time::{Instant, sleep_until};
@@ -127,7 +127,7 @@ impl Online {
                 () = this.messenger.ended() => {}
                 () = this.stopping.cancelled() => {}
             }
-            this.client.managers().watch_for_display(&[]);
+            this.client.managers().internal().watch_for_display(&[]);
             if let Ok(SessionState::Over { why }) = this.client.whoami().await.map(|it| it.session)
             {
                 this.state().end_reason = Some(on_one_line(&why));
@@ -205,7 +205,6 @@ impl Online {
     }
 
     /// Shows a warning in place of the last one of its kind.
-    #[doc(hidden)]
     pub fn warn(&self, kind: &'static str, warning: Phrase) {
         self.state().warnings.insert(kind, warning);
         self.changes.send_replace(());
@@ -242,7 +241,7 @@ impl Online {
         }
         let is_partial = self.state().survey.is_partial();
         let watched = if is_partial { self.names_of_interest().await } else { Vec::new() };
-        managers.watch_for_display(&watched);
+        managers.internal().watch_for_display(&watched);
         self.changes.send_replace(());
     }
 
@@ -259,7 +258,7 @@ impl Online {
     /// Follows the heartbeats. Polls only without them: while hidden, in an outage, or with older
     /// managers.
     async fn keep_surveying(&self) {
-        let (mut pulses, mut pulse) = (self.client.managers().pulses(), None::<Pulse>);
+        let (mut pulses, mut pulse) = (self.client.managers().internal().pulses(), None::<Pulse>);
         let (mut overdue, mut was_shown) = (Instant::now(), false);
         loop {
             let is_shown = self.changes.receiver_count() > 0;
@@ -267,7 +266,7 @@ impl Online {
                 self.update_survey(pulse.as_ref()).await;
             } else if was_shown {
                 // Only once: another user interface may watch the same client.
-                self.client.managers().watch_for_display(&[]);
+                self.client.managers().internal().watch_for_display(&[]);
             }
             was_shown = is_shown;
             let next_try = Instant::now() + INTERVAL;

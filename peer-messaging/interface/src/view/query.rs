@@ -97,7 +97,7 @@ impl Query {
 
 async fn look_up(online: &Online, name: &str) -> Result<String, MessengerError> {
     let found = online.messenger.set_preferences(name, Preferences::default());
-    let limit = online.client.managers().distance().extend(LOOKUP_TIMEOUT);
+    let limit = online.client.managers().internal().distance().extend(LOOKUP_TIMEOUT);
     match tokio::time::timeout(limit, found).await {
         Ok(found) => Ok(found?.with.to_string()),
         Err(why) => Err(MessengerError::DirectoryUnavailable(why.to_string())),

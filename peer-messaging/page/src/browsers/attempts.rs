@@ -2,7 +2,7 @@
 
 use telegraph_interface::CommandError;
 use telegraph_interface::text::language::phrase;
-use telegraph_sdk::unix_ms;
+use telegraph_sdk::internal::unix_ms;
 
 use crate::browsers::record::Browser;
 use crate::browsers::{Browsers, Result, hash};

@@ -8,8 +8,8 @@ use std::fs;
 use raft_core_base::disk::RealDisk;
 use telegraph_interface::text::language::{Phrase, phrase};
 use telegraph_proto::account::AccountId;
-use telegraph_sdk::local_file::failed;
-use telegraph_sdk::profile::HANDOVERS;
+use telegraph_sdk::internal::local_file::failed;
+use telegraph_sdk::internal::profile::HANDOVERS;
 
 use crate::browsers::record::Browser;
 use crate::browsers::{Browsers, Result};
@@ -20,7 +20,6 @@ impl Browsers {
     /// Revokes every browser and link, because the key has just been changed. Returns a notice for
     /// the user if there were any. `spared` names the browser that has changed the key. Fails if a
     /// file cannot be removed.
-    #[doc(hidden)]
     pub fn revoke_for_new_key(&self, spared: Option<&str>) -> Result<Option<Phrase>> {
         if !self.folder.exists() {
             return Ok(None);
@@ -33,7 +32,6 @@ impl Browsers {
 
     /// Does the same if the browsers were paired under a former key. `accounts` is the answer of
     /// `Client::own_accounts`. `spared` names a browser that has just given the new password.
-    #[doc(hidden)]
     pub fn follow_key(
         &self,
         accounts: &[AccountId],

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use telegraph_proto::rest::Secret;
-use telegraph_sdk::unix_ms;
+use telegraph_sdk::internal::unix_ms;
 
 /// Paired browser, or link that waits for one. This is stored as JSON: only add, with defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

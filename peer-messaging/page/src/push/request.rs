@@ -8,7 +8,7 @@ use reqwest::redirect::Policy;
 use reqwest::{Client, Response, Url};
 use telegraph_interface::text::escape::on_one_line;
 use telegraph_proto::diagnosis::with_causes;
-use telegraph_sdk::unix_ms;
+use telegraph_sdk::internal::unix_ms;
 
 /// Time limit for a request. Only later notifications of the same browser wait for it.
 const TIMEOUT: Duration = Duration::from_secs(30);

@@ -11,8 +11,8 @@ use reqwest::Url;
 use serde_json::json;
 use telegraph_interface::CommandError;
 use telegraph_interface::text::language::phrase;
-use telegraph_sdk::error::ERROR;
-use telegraph_sdk::unix_ms;
+use telegraph_sdk::internal::exit_code::ERROR;
+use telegraph_sdk::internal::unix_ms;
 use telegraph_web::remote::RemoteUrl;
 
 use crate::browsers::Browsers;

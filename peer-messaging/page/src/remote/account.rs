@@ -61,7 +61,7 @@ pub(super) async fn change_password(
 ) -> Outcome<String> {
     let old = Password::new(&form.old.0)?;
     let new = Password::new(&form.new.0)?;
-    if online.client.settle_password().await? {
+    if online.client.internal().settle_password().await? {
         // The user repeats a change that has taken effect although it was interrupted.
         confirm(&app, &visitor, online, &new).await?;
     } else {
@@ -146,7 +146,7 @@ async fn confirm(
         let access =
             attempt::check_running(online, password).await?.ok_or(ClientError::NotLoggedIn)?;
         // Unlike an unlock, this has lasting effects, which a former password must not have.
-        access.online.client.confirm_password(password).await?;
+        access.online.client.internal().confirm_password(password).await?;
         Ok(access)
     });
     attempt::count(app, visitor, check).await.map(drop)

@@ -10,9 +10,9 @@ use telegraph_interface::opening::open_profile;
 use telegraph_interface::text::language::phrase;
 use telegraph_interface::view::online::Online;
 use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::profile::vault::Vault;
 use telegraph_sdk::managers::error::{LOST_BY_RESTORE, ManagerError};
 use telegraph_sdk::password::Password;
-use telegraph_sdk::profile::vault::Vault;
 use telegraph_sdk::session::SessionState;
 
 use crate::app::App;
@@ -132,33 +132,35 @@ pub(super) async fn check_running(
     if online.ended.is_cancelled() {
         return Ok(None);
     }
-    online.client.settle_password().await?;
+    online.client.internal().settle_password().await?;
     let why = match check_profile(online.clone(), password).await {
         // This waits only briefly, because people must get to their messages during an outage.
         Ok(access) => match online.client.whoami_confirmed().await?.session {
             SessionState::Over { why } => why,
             // A new password ends every session but the one that has set it. That may be this
             // one, if the profile is a copy from before the change.
-            SessionState::Live { .. } if online.client.doubts_password().await? => {
-                online.client.confirm_password(password).await?;
+            SessionState::Live { .. } if online.client.internal().doubts_password().await? => {
+                online.client.internal().confirm_password(password).await?;
                 return check_profile(online, password).await.map(Some);
             }
             _ => return Ok(Some(access)),
         },
-        Err(ClientError::WrongPassword) => match online.client.confirm_password(password).await {
-            Ok(()) => return check_profile(online, password).await.map(Some),
-            Err(ClientError::Managers(ManagerError::SessionEnded(why))) => why,
-            Err(error) => return Err(error),
-        },
+        Err(ClientError::WrongPassword) => {
+            match online.client.internal().confirm_password(password).await {
+                Ok(()) => return check_profile(online, password).await.map(Some),
+                Err(ClientError::Managers(ManagerError::SessionEnded(why))) => why,
+                Err(error) => return Err(error),
+            }
+        }
         Err(error) => return Err(error),
     };
-    let saved = online.client.save_session_end(&why).await;
+    let saved = online.client.internal().save_session_end(&why).await;
     online.ended.cancel();
     saved.map(|()| None)
 }
 
 async fn check_profile(online: Arc<Online>, password: &Password) -> Result<Access, ClientError> {
-    let vault = online.client.profile().vault()?.ok_or(ClientError::NoAccount)?;
+    let vault = online.client.internal().profile().vault()?.ok_or(ClientError::NoAccount)?;
     online.client.check_password(password).await?;
     Ok(Access { online, vault })
 }

@@ -17,7 +17,7 @@ use telegraph_interface::text::language::{phrase, t};
 use telegraph_interface::view::online::Online;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::unix_ms;
+use telegraph_sdk::internal::unix_ms;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;

@@ -16,7 +16,7 @@ use sha2::{Digest, Sha256};
 use telegraph_interface::CommandError;
 use telegraph_interface::picture;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::local_file::blocking;
+use telegraph_sdk::internal::local_file::blocking;
 use tokio::sync::Mutex;
 
 use crate::app::Open;

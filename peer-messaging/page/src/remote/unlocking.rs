@@ -12,8 +12,8 @@ use telegraph_interface::commands::invitation::{explain, parse};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::password::Password;
-use telegraph_sdk::profile::Profile;
 
 use crate::app::App;
 use crate::browsers::hash;

@@ -77,7 +77,7 @@ pub(super) async fn save(
         options.port_mapping = new.port_mapping;
         app.uses_relay.store(new.relay, Ordering::SeqCst);
         online.stop().await?;
-        app.go_online(online.client.reconfigure(options.clone()).await?).await?;
+        app.go_online(online.client.internal().reconfigure(options.clone()).await?).await?;
     } else if looks_different || !changed.is_empty() {
         app.reload();
     }

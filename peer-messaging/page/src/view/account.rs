@@ -110,7 +110,7 @@ pub(super) fn lock_time(chosen: u32) -> Markup {
 
 async fn connection(online: &Online) -> Markup {
     let reach = Reach::of(&online.client, &online.messenger).await;
-    let warning = reach.warning(&online.client.port_mapping().await);
+    let warning = reach.warning(&online.client.internal().port_mapping().await);
     html! {
         h3 { (t!("ui-connection")) }
         dl #reach { @for (label, value) in reach.rows() { dt { (label) } dd { (value) } } }

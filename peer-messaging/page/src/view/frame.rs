@@ -15,8 +15,10 @@ pub(super) async fn render(
     lock_after_ms: u128,
     push_offer: Markup,
 ) -> Result<Markup, ClientError> {
-    let (own, key) =
-        (client.link().await?.username, hex::encode(*client.key_for("page-journal").await?));
+    let (own, key) = (
+        client.link().await?.username,
+        hex::encode(*client.internal().key_for("page-journal").await?),
+    );
     let name = client.messenger().await?.display_name()?;
     Ok(html! {
         div #app data-key=(key) data-lock-after=(lock_after_ms) {

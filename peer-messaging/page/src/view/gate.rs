@@ -4,8 +4,8 @@ use maud::{Markup, html};
 use serde_json::json;
 use telegraph_interface::text::language::{Language, t};
 use telegraph_sdk::client::invitation::ClusterLink;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::options::Options;
-use telegraph_sdk::profile::Profile;
 
 use crate::app::{App, Stage};
 use crate::entry::Way;

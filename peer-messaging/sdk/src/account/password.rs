@@ -102,13 +102,7 @@ impl Password {
         Self::new(&Zeroizing::new(typed))
     }
 
-    /// Prompts for a new password, with `what` as its name ("Password") and with the minimum
-    /// length. Prompts twice, and fails when the two entries differ.
-    pub fn prompt_new(what: &str) -> Result<Self, PasswordError> {
-        Self::prompt_new_with(&with_rule(what), "The same again: ", Self::prompt)
-    }
-
-    /// Does the same with any labels and any kind of prompt. A password that is too short is
+    /// Asks twice for a new password, and fails when the entries differ. One that is too short is
     /// rejected before the second prompt.
     #[doc(hidden)]
     pub fn prompt_new_with(
@@ -208,10 +202,6 @@ impl fmt::Debug for Password {
     }
 }
 
-fn with_rule(what: &str) -> String {
-    format!("{what} (at least {MIN_PASSWORD_BYTES} characters): ")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -224,14 +214,14 @@ mod tests {
     }
 
     #[test]
-    fn a_new_password_s_rule_comes_with_the_first_question_and_before_the_second() {
+    fn a_short_new_password_is_refused_before_the_second_question() {
         let mut asked = Vec::new();
-        let short = Password::prompt_new_with(&with_rule("Password"), "Again", |label| {
+        let short = Password::prompt_new_with("Password", "Again", |label| {
             asked.push(label.to_owned());
             Password::new("short")
         });
         assert!(matches!(short, Err(PasswordError::TooShort)));
-        assert_eq!(asked, ["Password (at least 8 characters): "]);
+        assert_eq!(asked, ["Password"]);
         let mut answers = ["correct horse", "correct house"].into_iter();
         let other = Password::prompt_new_with("Password", "Again", |_| {
             Password::new(answers.next().unwrap())

@@ -8,23 +8,13 @@ use telegraph_proto::rest::{Base64, DeleteRequest, EraseRequest, Secret};
 
 use crate::account::password::Password;
 use crate::account::unix_ms;
-use crate::client::Client;
 use crate::client::derived_keys::keys_for_vault;
+use crate::client::{Client, ClientInternals};
 use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
 use crate::profile::vault::Key;
 
 impl Client {
-    /// Derives a key of this profile (RFC 5869) that opens nothing of another purpose.
-    #[doc(hidden)]
-    pub async fn key_for(&self, purpose: &str) -> Result<Key, ClientError> {
-        let (secret, mut key) =
-            (Key::new(self.state().await.account()?.data_key()), Key::default());
-        let keys = Hkdf::<Sha256>::new(Some(b"telegraph/profile"), &*secret);
-        keys.expand(purpose.as_bytes(), &mut *key).expect("one hash is not too long");
-        Ok(key)
-    }
-
     /// Ends the session and goes offline. The account and the messages stay. Fails without any
     /// change if no manager can be reached.
     pub async fn logout(&self) -> Result<(), ClientError> {
@@ -96,5 +86,16 @@ impl Client {
         state.settings.username = None;
         self.managers().set_token(None);
         Ok(self.profile().forget_account()?)
+    }
+}
+
+impl ClientInternals<'_> {
+    /// Derives a key of this profile (RFC 5869) that opens nothing of another purpose.
+    pub async fn key_for(self, purpose: &str) -> Result<Key, ClientError> {
+        let (secret, mut key) =
+            (Key::new(self.state().await.account()?.data_key()), Key::default());
+        let keys = Hkdf::<Sha256>::new(Some(b"telegraph/profile"), &*secret);
+        keys.expand(purpose.as_bytes(), &mut *key).expect("one hash is not too long");
+        Ok(key)
     }
 }

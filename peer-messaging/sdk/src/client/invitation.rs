@@ -20,11 +20,11 @@ use telegraph_proto::rest::Secret;
 use telegraph_proto::roster::Roster;
 
 use crate::account::password::Password;
-use crate::client::Client;
 use crate::client::enrol::Enrolled;
 pub use crate::client::invitation::link::{ClusterLink, Invitation, NotAnInvitation};
 use crate::client::invitation::link::{MAX_ENTRY_BYTES, is_address};
 use crate::client::registration::bare_code;
+use crate::client::{Client, ClientInternals};
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
@@ -169,22 +169,6 @@ impl Client {
         Err(ManagerError::Refused { kind: "roster-withheld".into(), detail }.into())
     }
 
-    /// Returns a list for `--manager`, and the fingerprints of the trusted authorities. A new
-    /// profile needs the list and one fingerprint to recover the account. Asks no manager.
-    #[doc(hidden)]
-    pub async fn way_back(&self) -> (String, Vec<String>) {
-        let (settings, managers) = (&self.state().await.settings, self.managers());
-        let given = settings.dns.iter().chain(&settings.managers).cloned();
-        let all = given.chain(managers.published()).chain(managers.addresses());
-        let mut all =
-            Vec::from_iter(all.map(|it| raft_core_base::input::address(&it, DEFAULT_PORT)));
-        let mut seen = HashSet::new();
-        all.retain(|it| is_address(it) && seen.insert(it.to_lowercase()));
-        // The new profile counts each address as a voter, and one manager may have several.
-        all.truncate((managers.voters() as usize).clamp(1, MAX_ENTRIES));
-        (all.join(","), managers.fingerprints())
-    }
-
     /// Returns the addresses for a link: the given ones, or those that the operator has published,
     /// or else all known ones, those first that more people can reach.
     async fn addresses_for_others(&self, given: &[String]) -> Result<Vec<String>, OptionsError> {
@@ -209,6 +193,23 @@ impl Client {
         all.retain(|it| is_address(it) && seen.insert(it.clone()));
         all.truncate(MAX_ENTRIES);
         if all.is_empty() { Err(OptionsError::NoManager) } else { Ok(all) }
+    }
+}
+
+impl ClientInternals<'_> {
+    /// Returns a list for `--manager`, and the fingerprints of the trusted authorities. A new
+    /// profile needs the list and one fingerprint to recover the account. Asks no manager.
+    pub async fn way_back(self) -> (String, Vec<String>) {
+        let (settings, managers) = (&self.state().await.settings, self.managers());
+        let given = settings.dns.iter().chain(&settings.managers).cloned();
+        let all = given.chain(managers.published()).chain(managers.addresses());
+        let mut all =
+            Vec::from_iter(all.map(|it| raft_core_base::input::address(&it, DEFAULT_PORT)));
+        let mut seen = HashSet::new();
+        all.retain(|it| is_address(it) && seen.insert(it.to_lowercase()));
+        // The new profile counts each address as a voter, and one manager may have several.
+        all.truncate((managers.voters() as usize).clamp(1, MAX_ENTRIES));
+        (all.join(","), managers.fingerprints())
     }
 }
 

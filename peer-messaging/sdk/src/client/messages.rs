@@ -48,7 +48,7 @@ impl Client {
         let messenger = self.messenger_for(to).await?;
         // A mistyped name is reported before gigabytes are copied.
         if !messenger.is_known(to) {
-            self.expect_user(to).await?;
+            self.internal().expect_user(to).await?;
         }
         let (sealer, size_bytes) = (messenger.clone(), offer.size_bytes);
         let file = blocking(move || Ok(sealer.seal_file(content, size_bytes)?)).await?;

@@ -10,7 +10,7 @@ use crate::account::password::Password;
 use crate::account::password_change::PasswordChange;
 use crate::account::{Account, unix_ms};
 use crate::client::derived_keys::{derive_keys, keys_for_vault};
-use crate::client::{Client, LOOKUP_TIMEOUT};
+use crate::client::{Client, ClientInternals, LOOKUP_TIMEOUT};
 use crate::directory::managers::error::ManagerError;
 use crate::error::{ClientError, KEY_SHARED};
 use crate::profile::vault::Vault;
@@ -24,39 +24,6 @@ impl Client {
         vault.open_by_password(&derived.store_key).map_err(|_| ClientError::WrongPassword)?;
         account.renew_login_secret(&derived);
         Ok(())
-    }
-
-    /// Returns `true` if the managers soon answer, and their password may differ from the vault's.
-    #[doc(hidden)]
-    pub async fn doubts_password(&self) -> Result<bool, ClientError> {
-        let known = self.state().await.account()?.sealed_by_password();
-        Ok(self.ask_briefly().await.is_some_and(|own| own.sealed_by_password != known))
-    }
-
-    /// Works like [`Client::check_password`], but lets the managers decide, and fails without them.
-    /// A vault that has missed a change by its own session takes the right password.
-    #[doc(hidden)]
-    pub async fn confirm_password(&self, password: &Password) -> Result<(), ClientError> {
-        let account = self.state().await.account()?.clone();
-        let known = account.sealed_by_password();
-        let own = self.managers().account().await?;
-        account.settle_password(&own)?;
-
-        // Restored managers may have an older password, which must not come back in this way.
-        if own.sealed_by_password != known
-            && !self.profile().is_restored(&Box::pin(self.managers().refresh_cluster()).await?)
-        {
-            let derived = derive_keys(password, &account.username).await?;
-            let key = AccountKey::open_by_password(&own.sealed_by_password.0, &derived.seal_key);
-            if !key.is_ok_and(|it| it.account_id() == account.account_id()) {
-                return Err(ClientError::WrongPassword);
-            }
-            // Otherwise the vault has changed meanwhile, and the answer may be the older one.
-            if account.sealed_by_password() == known {
-                account.reseal(&derived, own.sealed_by_password)?;
-            }
-        }
-        self.check_password(password).await
     }
 
     /// Changes the password, and seals the account's key again under the new one. All other
@@ -152,18 +119,6 @@ impl Client {
         Ok(())
     }
 
-    /// Finishes an interrupted change of the password, if the managers soon answer that they have
-    /// applied it. Returns whether this call has finished one.
-    #[doc(hidden)]
-    pub async fn settle_password(&self) -> Result<bool, ClientError> {
-        let account = self.state().await.account()?.clone();
-        if !account.is_changing_password() {
-            return Ok(false);
-        }
-        let Some(own) = self.ask_briefly().await else { return Ok(false) };
-        Ok(account.settle_password(&own)?)
-    }
-
     /// Does the same before the profile is unlocked. Either password opens the session's token.
     pub(super) async fn settle_vault(
         &self,
@@ -189,5 +144,49 @@ impl Client {
     async fn ask_briefly(&self) -> Option<OwnAccount> {
         let asked = Box::pin(self.managers().account());
         self.managers().distance().briefly(LOOKUP_TIMEOUT, asked).await?.ok()
+    }
+}
+
+impl ClientInternals<'_> {
+    /// Returns `true` if the managers soon answer, and their password may differ from the vault's.
+    pub async fn doubts_password(self) -> Result<bool, ClientError> {
+        let known = self.state().await.account()?.sealed_by_password();
+        Ok(self.ask_briefly().await.is_some_and(|own| own.sealed_by_password != known))
+    }
+
+    /// Works like [`Client::check_password`], but lets the managers decide, and fails without them.
+    /// A vault that has missed a change by its own session takes the right password.
+    pub async fn confirm_password(self, password: &Password) -> Result<(), ClientError> {
+        let account = self.state().await.account()?.clone();
+        let known = account.sealed_by_password();
+        let own = self.managers().account().await?;
+        account.settle_password(&own)?;
+
+        // Restored managers may have an older password, which must not come back in this way.
+        if own.sealed_by_password != known
+            && !self.profile().is_restored(&Box::pin(self.managers().refresh_cluster()).await?)
+        {
+            let derived = derive_keys(password, &account.username).await?;
+            let key = AccountKey::open_by_password(&own.sealed_by_password.0, &derived.seal_key);
+            if !key.is_ok_and(|it| it.account_id() == account.account_id()) {
+                return Err(ClientError::WrongPassword);
+            }
+            // Otherwise the vault has changed meanwhile, and the answer may be the older one.
+            if account.sealed_by_password() == known {
+                account.reseal(&derived, own.sealed_by_password)?;
+            }
+        }
+        self.check_password(password).await
+    }
+
+    /// Finishes an interrupted change of the password, if the managers soon answer that they have
+    /// applied it. Returns whether this call has finished one.
+    pub async fn settle_password(self) -> Result<bool, ClientError> {
+        let account = self.state().await.account()?.clone();
+        if !account.is_changing_password() {
+            return Ok(false);
+        }
+        let Some(own) = self.ask_briefly().await else { return Ok(false) };
+        Ok(account.settle_password(&own)?)
     }
 }

@@ -11,7 +11,7 @@ use raft_core_net::discovery::Discovery;
 use tokio::sync::Mutex;
 
 use crate::account::Account;
-use crate::client::{Client, Inner, State};
+use crate::client::{Client, ClientInternals, Inner, State};
 use crate::directory::ManagerDirectory;
 use crate::error::ClientError;
 use crate::event::EventSender;
@@ -103,33 +103,6 @@ impl Client {
         disconnect(&mut *self.state().await).await
     }
 
-    /// Goes offline, and hands profile and account over to a client with other options for messages
-    /// and presence. This one is locked afterwards.
-    #[doc(hidden)]
-    pub async fn reconfigure(&self, options: Options) -> Result<Self, ClientError> {
-        let mut old = self.state().await;
-        disconnect(&mut old).await?;
-        let state = State {
-            settings: old.settings.clone(),
-            account: old.account.take(),
-            messenger: None,
-            directory: None,
-            presence: None,
-            keeps_code: old.keeps_code,
-        };
-        let (profile, managers) = (self.profile().clone(), self.managers().clone());
-        Ok(Self {
-            inner: Arc::new(Inner {
-                options,
-                profile,
-                managers,
-                events: EventSender::new(),
-                state: Mutex::new(state),
-                uses_relay: self.uses_relay().into(),
-            }),
-        })
-    }
-
     /// Sets whether the cluster's relays are used where there is no direct way, as they are by
     /// default. A messenger that runs keeps its setting until [`Client::go_online`]. Not saved.
     pub fn set_relay(&self, is_on: bool) {
@@ -149,17 +122,6 @@ impl Client {
             Some(_) if self.options().hidden => Reachability::Hidden,
             Some((presence, messenger)) => presence.reachability(&messenger.homes()),
         }
-    }
-
-    #[doc(hidden)]
-    pub async fn port_mapping(&self) -> PortMapping {
-        self.state().await.presence.as_ref().map_or(PortMapping::Off, Presence::port_mapping)
-    }
-
-    /// Returns [`Messenger::clock_jump_ms`] if a messenger is open, without opening one.
-    #[doc(hidden)]
-    pub async fn clock_jump_ms(&self) -> Option<i64> {
-        self.state().await.messenger.as_ref()?.clock_jump_ms()
     }
 
     /// Stops at once, like a killed process: nothing is finished or flushed.
@@ -261,6 +223,44 @@ impl Client {
             towards_managers(&believed).await
         };
         tokio::time::timeout(ADDRESS_TIMEOUT, find).await.ok().flatten()
+    }
+}
+
+impl ClientInternals<'_> {
+    /// Goes offline, and hands profile and account over to a client with other options for messages
+    /// and presence. This one is locked afterwards.
+    pub async fn reconfigure(self, options: Options) -> Result<Client, ClientError> {
+        let mut old = self.state().await;
+        disconnect(&mut old).await?;
+        let state = State {
+            settings: old.settings.clone(),
+            account: old.account.take(),
+            messenger: None,
+            directory: None,
+            presence: None,
+            keeps_code: old.keeps_code,
+        };
+        let (profile, managers) = (self.profile().clone(), self.managers().clone());
+        Ok(Client {
+            inner: Arc::new(Inner {
+                options,
+                profile,
+                managers,
+                events: EventSender::new(),
+                state: Mutex::new(state),
+                uses_relay: self.uses_relay().into(),
+            }),
+        })
+    }
+
+    /// Returns the state of the port mapping at the router.
+    pub async fn port_mapping(self) -> PortMapping {
+        self.state().await.presence.as_ref().map_or(PortMapping::Off, Presence::port_mapping)
+    }
+
+    /// Returns [`Messenger::clock_jump_ms`] if a messenger is open, without opening one.
+    pub async fn clock_jump_ms(self) -> Option<i64> {
+        self.state().await.messenger.as_ref()?.clock_jump_ms()
     }
 }
 

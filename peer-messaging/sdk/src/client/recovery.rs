@@ -12,7 +12,7 @@ use crate::account::password::Password;
 use crate::account::unix_ms;
 use crate::client::derived_keys::derive_keys;
 use crate::client::enrol::{Enrolled, profile_username};
-use crate::client::{Client, State};
+use crate::client::{Client, ClientInternals, State};
 use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
 use crate::log_target::LOG;
@@ -249,33 +249,9 @@ impl Client {
             .try_for_each(|it| self.profile().remove(it))?)
     }
 
-    /// Keeps a new code, sealed, until [`Client::finish_recovery`].
-    #[doc(hidden)]
-    pub async fn keep_recovery_code(&self, new: &Enrolled) -> Result<(), ClientError> {
-        self.seal_code(&self.state().await.account()?.key, new)
-    }
-
-    /// Has a registration keep its code in the same way, so that no interruption loses it.
-    #[doc(hidden)]
-    pub async fn keep_code_of_registration(&self) {
-        self.state().await.keeps_code = true;
-    }
-
     pub(super) fn seal_code(&self, key: &AccountKey, new: &Enrolled) -> Result<(), ClientError> {
         let sealed = vault::seal(&key.local_key(), RECOVERY_CODE, new.recovery_code.as_bytes())?;
         Ok(self.profile().write(self.profile().code_file(), &sealed.0)?)
-    }
-
-    /// Returns the code that the user has yet to confirm, unless a later recovery has replaced it.
-    #[doc(hidden)]
-    pub async fn kept_recovery_code(&self) -> Result<Option<Zeroizing<String>>, ClientError> {
-        let account = self.state().await.account()?.clone();
-        let (key, by_code) = (account.key.local_key(), account.sealed_by_recovery_code());
-        let sealed = self.profile().read(self.profile().code_file())?;
-        let code = sealed.and_then(|it| vault::open(&key, RECOVERY_CODE, &Base64(it)).ok());
-        let code = code.map(|it| Zeroizing::new(String::from_utf8_lossy(&it).into_owned()));
-        let opens = |code| AccountKey::open_by_recovery_code(&by_code.0, &code).is_ok();
-        Ok(code.filter(|it| RecoveryCode::parse(it).is_ok_and(opens)))
     }
 
     pub(super) async fn open_by_code(
@@ -302,5 +278,28 @@ impl Client {
         let mut salt = [0; 32];
         getrandom::fill(&mut salt).map_err(|_| KeyError::Random)?;
         Ok(self.profile().write(SALT, &salt).map(|()| salt)?)
+    }
+}
+
+impl ClientInternals<'_> {
+    /// Keeps a new code, sealed, until [`Client::finish_recovery`].
+    pub async fn keep_recovery_code(self, new: &Enrolled) -> Result<(), ClientError> {
+        self.seal_code(&self.state().await.account()?.key, new)
+    }
+
+    /// Has a registration keep its code in the same way, so that no interruption loses it.
+    pub async fn keep_code_of_registration(self) {
+        self.state().await.keeps_code = true;
+    }
+
+    /// Returns the code that the user has yet to confirm, unless a later recovery has replaced it.
+    pub async fn kept_recovery_code(self) -> Result<Option<Zeroizing<String>>, ClientError> {
+        let account = self.state().await.account()?.clone();
+        let (key, by_code) = (account.key.local_key(), account.sealed_by_recovery_code());
+        let sealed = self.profile().read(self.profile().code_file())?;
+        let code = sealed.and_then(|it| vault::open(&key, RECOVERY_CODE, &Base64(it)).ok());
+        let code = code.map(|it| Zeroizing::new(String::from_utf8_lossy(&it).into_owned()));
+        let opens = |code| AccountKey::open_by_recovery_code(&by_code.0, &code).is_ok();
+        Ok(code.filter(|it| RecoveryCode::parse(it).is_ok_and(opens)))
     }
 }

@@ -4,14 +4,13 @@ use std::net::SocketAddr;
 
 use telegraph_proto::rest::{Base64, LoginRequest, ReconnectRequest};
 
-use crate::client::Client;
+use crate::client::ClientInternals;
 use crate::error::ClientError;
 
-impl Client {
+impl ClientInternals<'_> {
     /// Returns the body of `POST /login` for this device, which may announce an address.
-    #[doc(hidden)]
     pub async fn login_body(
-        &self,
+        self,
         address: Option<SocketAddr>,
     ) -> Result<LoginRequest, ClientError> {
         let mut body = self.state().await.account()?.login_request();
@@ -24,9 +23,8 @@ impl Client {
     }
 
     /// Returns the body of `PUT /users/reconnect/{ip}/{username}`.
-    #[doc(hidden)]
     pub async fn reconnect_body(
-        &self,
+        self,
         address: SocketAddr,
     ) -> Result<ReconnectRequest, ClientError> {
         let statement = self.state().await.account()?.sign_address(&[address])?;

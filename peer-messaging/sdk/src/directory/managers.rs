@@ -3,15 +3,14 @@
 
 mod body;
 pub(crate) mod connection;
-mod distance;
+pub(crate) mod distance;
 mod endpoint;
 pub mod error;
 mod heartbeat;
 pub(crate) mod keys;
 pub(crate) mod owner;
 mod presence;
-#[doc(hidden)]
-pub mod pulse;
+pub(crate) mod pulse;
 mod race;
 mod requests;
 mod roster;
@@ -20,6 +19,7 @@ mod session;
 mod time;
 
 use std::ops::ControlFlow::{self, Break};
+use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
@@ -65,6 +65,10 @@ const MAX_ENDPOINTS: usize = 64;
 pub struct ManagerClient {
     inner: Arc<Inner>,
 }
+
+/// The calls of a [`ManagerClient`] that only this project's programs make.
+#[derive(Debug, Clone, Copy)]
+pub struct ManagerInternals<'a>(&'a ManagerClient);
 
 /// Saves certificates of authorities that the managers have named.
 type AuthorityKeeper = Box<dyn Fn(&[u8]) + Send + Sync>;
@@ -293,16 +297,14 @@ impl ManagerClient {
         }
     }
 
+    /// Returns the calls that are no part of the API.
     #[doc(hidden)]
-    pub fn distance(&self) -> &Distance {
-        &self.inner.distance
+    pub fn internal(&self) -> ManagerInternals<'_> {
+        ManagerInternals(self)
     }
 
-    /// Returns the event for the authorities that became trusted since the last call, if any did.
-    #[doc(hidden)]
-    pub fn take_new_authorities(&self) -> Option<ClientEvent> {
-        let fingerprints = std::mem::take(&mut self.state().new_authorities);
-        (!fingerprints.is_empty()).then_some(ClientEvent::AuthorityAdded { fingerprints })
+    pub(crate) fn distance(&self) -> &Distance {
+        &self.inner.distance
     }
 
     /// Runs the next stage of discovery, or all remaining stages. Returns true when a new manager
@@ -380,6 +382,27 @@ impl ManagerClient {
     fn state(&self) -> MutexGuard<'_, State> {
         // No code panics while it holds this lock. Even if it did, the lists would still be valid.
         self.inner.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<'a> ManagerInternals<'a> {
+    /// Returns the measured round trip to the managers.
+    pub fn distance(self) -> &'a Distance {
+        self.0.distance()
+    }
+
+    /// Returns the event for the authorities that became trusted since the last call, if any did.
+    pub fn take_new_authorities(self) -> Option<ClientEvent> {
+        let fingerprints = std::mem::take(&mut self.state().new_authorities);
+        (!fingerprints.is_empty()).then_some(ClientEvent::AuthorityAdded { fingerprints })
+    }
+}
+
+impl Deref for ManagerInternals<'_> {
+    type Target = ManagerClient;
+
+    fn deref(&self) -> &ManagerClient {
+        self.0
     }
 }
 

@@ -162,7 +162,7 @@ impl HeartbeatTask {
                 () = stop.cancelled() => return self.sign_off().await,
                 beat = self.send_heartbeat() => beat,
             };
-            if let Some(event) = self.context.managers.take_new_authorities() {
+            if let Some(event) = self.context.managers.internal().take_new_authorities() {
                 self.context.events.send(event);
             }
             match beat {

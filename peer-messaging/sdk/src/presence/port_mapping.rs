@@ -30,7 +30,7 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 /// State of the port mapping.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "state", rename_all = "kebab-case")]
-#[doc(hidden)]
+#[expect(missing_docs, reason = "comments here would become part of the published schema")]
 pub enum PortMapping {
     Off,
     Searching,

@@ -92,7 +92,7 @@ impl Settings {
         })
     }
 
-    #[doc(hidden)]
+    /// Reads the content of `profile.toml`.
     pub fn parse(text: &[u8]) -> Result<Self, SettingsError> {
         let text = raft_core_base::disk::text::decode(text)
             .map_err(|e| SettingsError::Syntax(e.to_string()))?;

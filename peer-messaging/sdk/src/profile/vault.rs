@@ -53,7 +53,6 @@ pub enum VaultError {
 /// - No secret here is readable without the password or the recovery code.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[doc(hidden)]
 pub struct Vault {
     version: u32,
     data_key_by_password: Base64,
@@ -112,7 +111,6 @@ impl Vault {
 
     /// Returns the vault for a restored profile: without the session, and past the numbers that the
     /// old device may have announced to contacts alone.
-    #[doc(hidden)]
     pub fn for_new_device(self) -> Self {
         Self { token: None, sequence: self.sequence.saturating_add(1 << 20), ..self }
     }
@@ -124,7 +122,6 @@ impl Vault {
     }
 
     /// Returns `true` unless the password or the key was changed between the two.
-    #[doc(hidden)]
     pub fn has_password_of(&self, other: &Self) -> bool {
         self.sealed_by_password == other.sealed_by_password
     }
@@ -193,7 +190,6 @@ impl Vault {
     }
 
     /// Returns `true` if the registration is still unconfirmed by the managers.
-    #[doc(hidden)]
     pub fn is_unconfirmed(&self) -> bool {
         self.unconfirmed_code.is_some()
     }

@@ -11,6 +11,7 @@ use raft_core_wire::read_level::ReadLevel;
 use raft_core_wire::rpc::propose::deadline;
 use raft_core_wire::rpc::query::{QUERY_BYTES, write_level};
 use raft_core_wire::schema::QueryTypes;
+use raft_core_wire::schema::queries;
 use telegraph_proto::raft::TaggedQuery;
 use telegraph_proto::raft::tagged_answer::Result as Outcome;
 use tokio::time::{Instant, timeout_at};
@@ -157,7 +158,7 @@ impl Asking<'_> {
         if let Some(what) = (self.check)(&stream.types) {
             return Err(QueryError::Schema { what });
         }
-        if stream.types.rejects(&self.payload) {
+        if queries::rejects(&stream.types, &self.payload) {
             return Err(unsupported(
                 "does not know this query. Upgrade the members before their clients",
             ));

@@ -1,13 +1,14 @@
 //! A reply that is too large for a message, beside the commands that share its stream.
 
 use futures_util::future::join_all;
-use raft_core::testing::{Cluster, LogKind, TypedCluster, simulate_on_this_thread};
+use raft_core::internal::testing::simulate_on_this_thread;
+use raft_core::testing::{Cluster, LogKind, TypedCluster};
 use raft_core::{Context, StateMachine};
 use raft_core_client::request::KeyedRequest;
 use raft_core_client::{Client, ClientConfig, Command, CommandError, ProposeError, codec};
 use raft_core_net::discovery::Discovery;
 use raft_core_wire::rpc::propose::{Propose, propose};
-use raft_core_wire::rpc::session::{Session, propose_request};
+use raft_core_wire::rpc::session::{open_session, propose_request};
 use serde::{Deserialize, Serialize};
 
 use crate::real_member::TIMEOUT;
@@ -39,7 +40,7 @@ fn reply_of(bytes: usize) -> Command {
 
 /// Proposes three huge commands, each in another way and among small ones.
 async fn assert_only_its_caller_is_affected(way: &impl Propose, key: &str) {
-    let session = Session::open(way, TIMEOUT).await.unwrap();
+    let session = open_session(way, TIMEOUT).await.unwrap();
     let small = || join_all((0..20).map(|_| propose(way, reply_of(1), TIMEOUT)));
     let (before, plain, keyed, numbered, after) = tokio::join!(
         small(),

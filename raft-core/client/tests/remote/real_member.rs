@@ -83,7 +83,7 @@ pub(crate) async fn single_node(directory: &Path, tls: &Tls) -> Node {
         tls: Some(tls.clone()),
         ..Config::default()
     };
-    let node = Node::start(config, Echo::default()).await.unwrap();
+    let node = raft_core::NodeBuilder::from(config).start_on_disk(Echo::default()).await.unwrap();
     node.bootstrap().await.unwrap();
     node
 }

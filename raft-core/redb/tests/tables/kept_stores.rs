@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use raft_core::error::StartError;
+use raft_core::internal::testing::{Environment, ShiftedClock};
 use raft_core::offline::recover::recover;
 use raft_core::offline::restore::Restore;
-use raft_core::testing::{Environment, ShiftedClock};
 use raft_core::{Event, Node, NodeBuilder};
 use raft_core_redb::{RedbNode, Store};
 use tempfile::tempdir;

@@ -157,14 +157,14 @@ async fn another_value_beside_json_is_reported_and_fences_nobody() {
     let node = dearer.node();
     until("the report", async || node.task_errors().is_failing("builds")).await;
     let report = node.task_errors().all()["builds"].clone().unwrap();
-    for build in [node.build_id(), leader.node().build_id()] {
+    for build in [node.internal().build_id(), leader.node().internal().build_id()] {
         assert!(report.contains(&format!("build {}", build.unwrap())), "{report}");
     }
     assert!(report.contains(&format!("up to {sale}")), "{report}");
 
     until_compared(node).await;
     assert_eq!(sample(node, "raft_builds_differ"), 1);
-    assert!(!node.is_fenced() && !node.storage_health().replica_differs);
+    assert!(!node.internal().is_fenced() && !node.storage_health().replica_differs);
     until("readiness", async || node.readiness().is_ready()).await;
 }
 

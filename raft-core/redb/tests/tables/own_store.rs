@@ -60,14 +60,14 @@ impl<const BUILD: u8> Protocol for OneFile<BUILD> {
     type Command = String;
     type Reply = Reply;
 
-    fn command_version(_: &String) -> u32 {
+    fn version_of(_: &String) -> u32 {
         if BUILD == SECOND { 2 } else { 1 }
     }
 }
 
 impl<const BUILD: u8> OnDiskStateMachine for OneFile<BUILD> {
     fn declaration(&self) -> Option<Declaration> {
-        let version = Self::command_version(&String::new());
+        let version = Self::version_of(&String::new());
         (BUILD != UNDECLARED).then(|| Declaration::of::<Self>(version))
     }
 
@@ -319,7 +319,7 @@ async fn the_cure_of_a_fence_keeps_a_row_that_only_that_store_has() {
     let wrong = open::<BUGGY>(trio.builder(2), &store(2)).await;
     until("the fence", async || {
         sell(&nodes[0], &["b"]).await;
-        wrong.is_fenced()
+        wrong.internal().is_fenced()
     })
     .await;
     assert_names(ReadError::Fenced, "data directory aside, and its store too if that lies");

@@ -212,7 +212,7 @@ async fn a_setting_allows_deeper_commands() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_test_kit_has_that_setting_too() {
-    let plan = raft_core::testing::Cluster::of(1).max_nesting(400);
+    let plan = raft_core::testing::Cluster::of(1).configure(|_, config| config.max_nesting = 400);
     let cluster = plan.start_typed::<Orders<true>>().await;
     let node = cluster.node(cluster.leader().await);
     node.propose_once(fresh_key(), packs(199), TIMEOUT).await.unwrap();

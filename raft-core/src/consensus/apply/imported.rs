@@ -8,6 +8,7 @@ use std::io::{self, Write};
 use crc32c::Crc32cWriter;
 use raft_core_wire::member::ClusterId;
 use raft_core_wire::position::Position;
+use raft_core_wire::schema::with_binding_names;
 use telegraph_proto::raft::SnapshotMeta;
 
 use crate::consensus::apply::engine_records::EngineState;
@@ -42,7 +43,7 @@ pub(crate) fn capture(
     state.records.history = state.records.history.max(Some(1));
 
     let schema = machine.declaration().map(|declared| declared.types.describe([]));
-    let schema = schema.map(|it| it.of_snapshots().with_binding_names().to_string());
+    let schema = schema.map(|it| with_binding_names(it.of_snapshots()).to_string());
     let meta = describe(&state, format!("{MARK}{lineage}"), schema.unwrap_or_default().into());
     machine.belongs_to(lineage)?;
     let image = machine.snapshot()?;

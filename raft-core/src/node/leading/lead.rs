@@ -41,9 +41,9 @@ impl Lead {
         self.token
     }
 
-    /// Proposes a command in the term of this run, like
-    /// [`Node::propose_in_term`](crate::Node::propose_in_term). It is applied before all commands
-    /// of later leaders, or never. Fails with [`ProposeError::NotLeader`] once the run has ended.
+    /// Proposes a command in the term of this run, and never forwards it. It is applied before all
+    /// commands of later leaders, or never. Fails with [`ProposeError::NotLeader`] once the run has
+    /// ended.
     pub async fn propose(
         &self,
         command: impl Into<Command>,

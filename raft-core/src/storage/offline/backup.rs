@@ -57,7 +57,7 @@ pub struct BackupSummary {
     /// Newer snapshots of that node that were damaged and therefore skipped. Only set when the
     /// backup is created.
     pub passed_over: Vec<PathBuf>,
-    /// Whether that node was [fenced](crate::Node::is_fenced), so that the state may be wrong.
+    /// Whether that node was fenced, so that the state may be wrong.
     pub is_fenced: bool,
 }
 

@@ -16,7 +16,6 @@ use crate::storage::offline::backup_file::reader::{BackupItem, BackupReader};
 use crate::storage::offline::error::OfflineError;
 
 /// Terms from this one on were taken from a clock, in milliseconds since 1970.
-#[doc(hidden)]
 pub const CLOCK_TERM_MIN: u64 = 1_000_000_000_000;
 
 /// The state machine's part of a backup: the image of a snapshot, if there is one, and the commands
@@ -69,7 +68,6 @@ impl BackupContents {
     }
 
     /// Works like [`next_command`](Self::next_command), and returns the whole entry.
-    #[doc(hidden)]
     pub fn next_proposal(&mut self) -> Result<Option<(Position, Command)>, OfflineError> {
         while let Some(item) = self.reader.next()? {
             if let BackupItem::Entry(entry, _) = item
@@ -134,20 +132,17 @@ impl BackupOrigin {
     }
 
     /// Works like [`BackupOrigin::of`] on a stream, which errors call `name`.
-    #[doc(hidden)]
     pub fn of_stream(from: &mut dyn Read, name: &Path) -> Result<BackupOrigin, OfflineError> {
         BackupOrigin::read(BackupReader::new(from, name)?)
     }
 
     /// Returns what the head says. The rest of the backup was not verified.
-    #[doc(hidden)]
     #[must_use]
     pub fn summary(&self) -> BackupSummary {
         summary_of(&self.head)
     }
 
     /// Returns the random ids of the data directories that the backup knows in its cluster.
-    #[doc(hidden)]
     pub fn incarnations(&self) -> impl Iterator<Item = [u8; 16]> {
         let known = self.head.members.iter().map(|it| &it.incarnation);
         known.chain(self.incarnations.values()).filter_map(|it| it[..].try_into().ok())

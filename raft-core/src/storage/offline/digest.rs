@@ -11,18 +11,23 @@ use telegraph_proto::raft::entry::Payload;
 use crate::storage::offline::backup_file::reader::{BackupItem, BackupReader};
 use crate::storage::offline::error::OfflineError;
 
+/// What a piece holds, without its commands.
 #[derive(Debug)]
 pub struct PieceDigest {
     /// Time at which it was stored, by the clock of its node.
     pub stored_unix_ms: u64,
+    /// Its entries, in order.
     pub entries: Vec<EntryDigest>,
 }
 
+/// What tells one entry from another.
 #[derive(Clone, Copy, Debug)]
 pub struct EntryDigest {
+    /// Index in the log.
     pub index: u64,
     /// Log time of a command; 0 for any other entry.
     pub time_unix_ms: u64,
+    /// Hash of the entry.
     pub hash: [u8; 8],
 }
 

@@ -32,7 +32,7 @@ pub struct DirectoryIdentity {
     pub known_members: Vec<(NodeId, [u8; 16])>,
     /// Whether a node has the directory open now.
     pub in_use: bool,
-    /// Whether the node is [fenced](crate::Node::is_fenced).
+    /// Whether the node is fenced.
     pub is_fenced: bool,
 }
 

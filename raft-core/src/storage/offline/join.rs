@@ -29,6 +29,7 @@ use crate::storage::snapshot::file::BLOCK_BYTES;
 /// A place in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Point {
+    /// Position of an entry.
     Position(Position),
     /// Log time, in milliseconds since 1970.
     Time(u64),
@@ -37,13 +38,16 @@ pub enum Point {
 /// Where a joined backup ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moment {
+    /// Excludes the point.
     Before(Point),
     /// Includes the point.
     Until(Point),
+    /// Includes all that there is.
     Latest,
 }
 
 impl Moment {
+    /// Returns the point, unless this is the latest moment.
     #[must_use]
     pub fn point(self) -> Option<Point> {
         match self {
@@ -78,6 +82,7 @@ pub struct Reached {
     pub unchecked: Option<Position>,
 }
 
+/// A backup to which pieces are being added.
 #[derive(Debug)]
 pub struct Join {
     moment: Moment,
@@ -110,6 +115,7 @@ impl Join {
         Ok(join.head.last.is_some().then_some(join))
     }
 
+    /// Returns how far the files reach so far.
     #[must_use]
     pub fn reached(&self) -> Reached {
         self.reached

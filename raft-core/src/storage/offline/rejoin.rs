@@ -1,4 +1,4 @@
-//! Lets a node that [was replaced](crate::Node::is_replaced) join its cluster as a new node.
+//! Lets a node that was replaced join its cluster as a new node.
 
 use std::io;
 use std::path::{Path, PathBuf};

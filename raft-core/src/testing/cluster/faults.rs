@@ -87,7 +87,7 @@ impl Cluster {
 
     /// Sets the longest time that the disk of a member takes for a write to the log; `None` makes
     /// it hang. Has an effect only in a simulation
-    /// ([`simulate_on_this_thread`](crate::testing::simulate_on_this_thread)).
+    /// (`simulate_on_this_thread`).
     pub fn set_write_time(&self, id: NodeId, longest: Option<Duration>) {
         self.host_of(id).write_time.set(longest);
     }

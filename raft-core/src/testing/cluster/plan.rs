@@ -12,7 +12,7 @@ use raft_core_wire::member::{Member, NodeId};
 use tokio::sync::watch;
 use tonic::service::Routes;
 
-use crate::config::Config;
+use crate::config::{Config, InternalSettings};
 use crate::node::Node;
 use crate::node::environment::Environment;
 use crate::runtime::blocking::is_simulated;
@@ -26,7 +26,6 @@ use crate::testing::network::Network;
 use crate::testing::seed::{chosen_seed, print_seed};
 use crate::testing::seeded::{SeededRandom, ShiftedClock};
 use crate::testing::simulated::{SteppedWals, WriteTime};
-use crate::types::start_options::StartOptions;
 
 /// Default timeout of all waits. Only a broken cluster reaches it, so minutes cost nothing, and
 /// they suffice on a machine that is busy with other tests.
@@ -54,7 +53,7 @@ pub struct ClusterPlan {
     replace: Replace,
     timeout: Duration,
     adjust: Adjust,
-    options: StartOptions,
+    internal: InternalSettings,
     services: Arc<dyn Fn(NodeId) -> Routes + Send + Sync>,
 }
 
@@ -73,7 +72,7 @@ impl Cluster {
             log: LogKind::default(),
             replace: Box::new(|_, _| {}),
             timeout: DEFAULT_TIMEOUT,
-            options: StartOptions { terms_from_clock: false, ..StartOptions::default() },
+            internal: InternalSettings { terms_from_one: true, ..InternalSettings::default() },
             adjust: Box::new(|_, _| {}),
             services: Arc::new(|_| Routes::default()),
         }
@@ -102,7 +101,8 @@ impl ClusterPlan {
     }
 
     /// Replaces parts of each member's environment, for example its log by one that delays calls,
-    /// or the in-memory network by [`Tcp`](crate::testing::Tcp).
+    /// or the in-memory network by TCP.
+    #[doc(hidden)]
     #[must_use]
     pub fn environment(
         self,
@@ -127,47 +127,18 @@ impl ClusterPlan {
         ClusterPlan { adjust: Box::new(adjust), ..self }
     }
 
-    /// Sets [`NodeBuilder::max_nesting`](crate::NodeBuilder::max_nesting) at each member.
-    #[must_use]
-    pub fn max_nesting(mut self, levels: u32) -> ClusterPlan {
-        self.options.max_nesting = levels.max(StartOptions::default().max_nesting);
-        self
-    }
-
-    /// Sets [`NodeBuilder::max_query_streams`](crate::NodeBuilder::max_query_streams) at each
-    /// member.
-    #[must_use]
-    pub fn max_query_streams(mut self, streams: u16) -> ClusterPlan {
-        self.options.max_query_streams = streams.max(StartOptions::default().max_query_streams);
-        self
-    }
-
-    /// Sets [`NodeBuilder::keep_log_bytes`](crate::NodeBuilder::keep_log_bytes) at each member.
-    #[must_use]
-    pub fn keep_log_bytes(mut self, bytes: u64) -> ClusterPlan {
-        self.options.keep_log_bytes = bytes;
-        self
-    }
-
-    /// Sets [`NodeBuilder::keep_reply_bytes`](crate::NodeBuilder::keep_reply_bytes) at each member.
-    #[must_use]
-    pub fn keep_reply_bytes(mut self, bytes: u64) -> ClusterPlan {
-        self.options.keep_reply_bytes = bytes;
-        self
-    }
-
     /// Lets the cluster begin with the rules for idempotency keys of one from before 0.1.2, until
     /// [`Node::finish_upgrade`](crate::Node::finish_upgrade).
     #[must_use]
     pub fn keep_old_rules(mut self, keep: bool) -> ClusterPlan {
-        self.options.keep_old_rules = keep;
+        self.internal.keep_old_rules = keep;
         self
     }
 
     /// Lets the terms begin at the Unix time in milliseconds, as outside tests, instead of at 1.
     #[must_use]
     pub fn terms_from_clock(mut self, from_clock: bool) -> ClusterPlan {
-        self.options.terms_from_clock = from_clock;
+        self.internal.terms_from_one = !from_clock;
         self
     }
 
@@ -246,7 +217,7 @@ impl ClusterPlan {
             })
         });
         let services = self.services;
-        let options = self.options;
+        let internal = self.internal;
         let apply_times: BTreeMap<_, _> =
             hosts.iter().map(|(id, host)| (*id, host.apply_time.subscribe())).collect();
         let launch: Launch = Box::new(move |id, directory, mut config, environment| {
@@ -255,8 +226,8 @@ impl ClusterPlan {
                 config.readable_version = typed.version;
             }
             let apply_time = apply_times.get(&id).cloned();
-            let options = StartOptions { apply_time, ..options.clone() };
-            Node::start_as(config, Box::new(machine), services(id), environment, options)
+            config.internal = InternalSettings { apply_time, ..internal.clone() };
+            Node::start(config, Box::new(machine), services(id), environment)
         });
         Cluster {
             shared: Arc::new(Shared {

@@ -24,7 +24,6 @@ thread_local! {
 }
 
 /// Runs `work` with another number of levels than [`NESTING_LEVELS`].
-#[doc(hidden)]
 pub fn with_nesting_levels<T>(levels: u32, work: impl FnOnce() -> T) -> T {
     struct Restore(u32);
     impl Drop for Restore {

@@ -114,7 +114,6 @@ pub async fn try_propose_once<P: Propose>(
 }
 
 /// Works like [`try_propose_once`], and leaves it to the caller to judge `is_same_request`.
-#[doc(hidden)]
 pub async fn try_propose_hashed<P: Propose>(
     proposer: &P,
     request: KeyedRequest,
@@ -179,33 +178,6 @@ async fn propose_keyed<P: Propose>(
 }
 
 impl<P: Propose> Session<P> {
-    /// Opens a new session under a random id.
-    #[doc(hidden)]
-    pub async fn open(proposer: &P, timeout: Duration) -> Result<Session<P>, ProposeError> {
-        let id = proposer.random_id()?;
-        open(proposer, id, 1, deadline(timeout)).await?;
-        Ok(Session::new(proposer, id, 1, SessionOrigin::Ours))
-    }
-
-    /// Opens a session under a name.
-    #[doc(hidden)]
-    pub async fn open_as(
-        proposer: &P,
-        key: IdempotencyKey,
-        timeout: Duration,
-    ) -> Result<Session<P>, ProposeError> {
-        let id = key.session_id();
-        open(proposer, id, 1, deadline(timeout)).await?;
-        Ok(Session::new(proposer, id, 1, SessionOrigin::Named))
-    }
-
-    /// Resumes a session at the number `next_sequence`, at least 1.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn resume(proposer: &P, id: SessionId, next_sequence: u64) -> Session<P> {
-        Session::new(proposer, id, next_sequence.max(1), SessionOrigin::Resumed)
-    }
-
     fn new(proposer: &P, id: SessionId, next: u64, origin: SessionOrigin) -> Session<P> {
         Session { proposer: proposer.clone(), origin, numbers: Arc::new(Numbers::new(id, next)) }
     }
@@ -291,6 +263,33 @@ impl<P: Propose> Session<P> {
         self.numbers.taken().id = id;
         Ok(id)
     }
+}
+
+/// Opens a new session under a random id.
+pub async fn open_session<P: Propose>(
+    proposer: &P,
+    timeout: Duration,
+) -> Result<Session<P>, ProposeError> {
+    let id = proposer.random_id()?;
+    open(proposer, id, 1, deadline(timeout)).await?;
+    Ok(Session::new(proposer, id, 1, SessionOrigin::Ours))
+}
+
+/// Opens a session under a name.
+pub async fn open_session_as<P: Propose>(
+    proposer: &P,
+    key: IdempotencyKey,
+    timeout: Duration,
+) -> Result<Session<P>, ProposeError> {
+    let id = key.session_id();
+    open(proposer, id, 1, deadline(timeout)).await?;
+    Ok(Session::new(proposer, id, 1, SessionOrigin::Named))
+}
+
+/// Resumes a session at the number `next_sequence`, at least 1.
+#[must_use]
+pub fn resume_session<P: Propose>(proposer: &P, id: SessionId, next_sequence: u64) -> Session<P> {
+    Session::new(proposer, id, next_sequence.max(1), SessionOrigin::Resumed)
 }
 
 impl Numbers {
@@ -418,7 +417,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_command_is_sent_again_under_its_number_until_its_outcome_is_certain() {
         let script = Script::default();
-        let session = Session::open(&script, LONG).await.unwrap();
+        let session = open_session(&script, LONG).await.unwrap();
         let no_leader = ProposeError::NoLeader { detail: String::new() };
         *script.errors.lock().unwrap() = [unknown(), ProposeError::Overloaded, no_leader].into();
         assert_eq!(session.propose("command", LONG).await.unwrap().reply, "command");
@@ -432,7 +431,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_command_that_may_have_been_applied_stays_in_its_expired_session() {
         let script = Script::default();
-        let session = Session::open(&script, LONG).await.unwrap();
+        let session = open_session(&script, LONG).await.unwrap();
         let old = session.id();
         *script.errors.lock().unwrap() = [unknown(), expired()].into();
         let error = session.propose("command", LONG).await.unwrap_err();
@@ -447,7 +446,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_session_that_others_may_have_used_is_not_reopened() {
         let script = Script::new([expired(), expired()]);
-        let resumed = Session::resume(&script, [7; 16].into(), 3);
+        let resumed = resume_session(&script, [7; 16].into(), 3);
         let error = resumed.propose("command", LONG).await.unwrap_err();
         assert!(matches!(error, ProposeError::SessionExpired { proposed: true }), "{error}");
         let named = Session::new(&script, [8; 16].into(), 1, SessionOrigin::Named);
@@ -468,7 +467,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_command_that_is_always_refused_is_sent_ever_more_rarely_until_its_deadline() {
         let script = Script::new(vec![ProposeError::Overloaded; 1000]);
-        let error = Session::open(&script, LONG).await.unwrap_err();
+        let error = open_session(&script, LONG).await.unwrap_err();
         assert!(matches!(error, ProposeError::Overloaded), "{error}");
         assert!((100..200).contains(&script.sequences().len()));
     }

@@ -84,14 +84,6 @@ impl Schema {
         Schema::new(0, BTreeMap::from([((0, Subject::Reply), trace::layout_of::<R>())]))
     }
 
-    /// Makes [`Schema::reads`] refuse a build that has another name for a field or variant of this
-    /// description.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_binding_names(self) -> Schema {
-        Schema { binds_names: true, ..self }
-    }
-
     /// Returns the description of this build's data. It lacks the accepted changes, which would
     /// also let the old build read what this one writes.
     #[must_use]
@@ -234,6 +226,13 @@ impl Schema {
             }
         }
     }
+}
+
+/// Makes [`Schema::reads`] refuse a build that has another name for a field or variant of this
+/// description.
+#[must_use]
+pub fn with_binding_names(schema: Schema) -> Schema {
+    Schema { binds_names: true, ..schema }
 }
 
 impl fmt::Display for Schema {

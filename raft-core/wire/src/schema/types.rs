@@ -74,27 +74,6 @@ impl Types {
         Types { accepted, ..self }
     }
 
-    /// Returns those digests.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn accepted(&self) -> &'static [&'static str] {
-        self.accepted
-    }
-
-    /// Sets the search for values that would not be read as they were written.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_flaws(self, flaws: fn(bool) -> Vec<String>) -> Types {
-        Types { flaws, ..self }
-    }
-
-    /// Runs that search.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn flaws(&self, is_cautious: bool) -> Vec<String> {
-        (self.flaws)(is_cautious)
-    }
-
     fn with<T: DeserializeOwned + 'static, E: 'static>(
         mut self,
         subject: Subject,
@@ -149,6 +128,24 @@ impl Types {
     pub fn names(&self) -> &str {
         &self.names
     }
+}
+
+/// Returns the digests of [`Types::accepting`].
+#[must_use]
+pub fn accepted_digests(types: &Types) -> &'static [&'static str] {
+    types.accepted
+}
+
+/// Sets the search for values that would not be read as they were written.
+#[must_use]
+pub fn with_flaws(types: Types, flaws: fn(bool) -> Vec<String>) -> Types {
+    Types { flaws, ..types }
+}
+
+/// Runs that search.
+#[must_use]
+pub fn find_flaws(types: &Types, is_cautious: bool) -> Vec<String> {
+    (types.flaws)(is_cautious)
 }
 
 impl fmt::Debug for Types {

@@ -27,7 +27,7 @@ use sha2::{Digest as _, Sha256};
 use telegraph_proto::account::Username;
 use telegraph_proto::key_log::entry;
 use telegraph_proto::rest::Base64;
-use telegraph_sdk::profile::Profile;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_service::testing::{PATIENCE, Process, eventually, shown, wait_until};
 
 use crate::site::Site;
@@ -171,7 +171,7 @@ fn check_saved_clock(site: &Site) {
         let mut messages = history["messages"].as_array().unwrap().iter();
         let message = messages.find(|it| it["text"] == "disappearing").unwrap();
         let end = message["expires_unix_ms"].as_u64().unwrap();
-        end.abs_diff(telegraph_sdk::unix_ms() + 28 * 86_400_000) < 86_400_000
+        end.abs_diff(telegraph_sdk::internal::unix_ms() + 28 * 86_400_000) < 86_400_000
     });
 }
 

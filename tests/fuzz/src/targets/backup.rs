@@ -6,10 +6,10 @@ use std::{fs, io};
 
 use bytes::Bytes;
 use prost::Message as _;
+use raft_core::internal::contents::{BackupContents, BackupOrigin};
+use raft_core::internal::join::{Join, Moment};
 use raft_core::membership::Member;
 use raft_core::offline::backup::{Tail, backup, verify_backup};
-use raft_core::offline::contents::{BackupContents, BackupOrigin};
-use raft_core::offline::join::{Join, Moment};
 use raft_core::offline::log::verify_log;
 use raft_core::offline::restore::{Restore, restore};
 use sha2::{Digest as _, Sha256};

@@ -36,7 +36,7 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
         }
     }
     let config = Config { node_id: 1, data_dir: directory.into(), ..Config::default() };
-    raft_core::fuzzing::data_directory(&(Arc::new(disk) as Arc<dyn Disk>), &config)
+    raft_core::internal::fuzzing::data_directory(&(Arc::new(disk) as Arc<dyn Disk>), &config)
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {

@@ -11,7 +11,7 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     let input = Input::read(bytes);
     let stored = Input::read(&input.part(0)).parts;
     let stored = stored.chunks_exact(2).map(|pair| (pair[0].to_vec(), pair[1].to_vec()));
-    raft_core::fuzzing::records(stored.collect(), input.parts_from(1))
+    raft_core::internal::fuzzing::records(stored.collect(), input.parts_from(1))
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {

@@ -21,11 +21,10 @@ use hyper::{Request, Response, client, server};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use identity_store::IdentityStore;
 use prost::Message;
+use raft_core::internal::testing::{Acceptor, AnyConnection, Transport, simulate_on_this_thread};
 use raft_core::membership::Assembly;
 use raft_core::membership::discovery::Discovery;
-use raft_core::testing::{
-    Acceptor, AnyConnection, Cluster, LogKind, Transport, simulate_on_this_thread,
-};
+use raft_core::testing::{Cluster, LogKind};
 use raft_core::{Config, ReadLevel};
 use telegraph_proto::raft::{self as proto, append_reply, join_reply, propose_reply};
 use tokio::time::{sleep, timeout};

@@ -11,7 +11,7 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
         file.extend(crc32c::crc32c_append(input.kind, record).to_be_bytes());
         file.extend_from_slice(record);
     }
-    raft_core::fuzzing::reply_file(input.kind, &input.damaged(file).into())
+    raft_core::internal::fuzzing::reply_file(input.kind, &input.damaged(file).into())
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {

@@ -26,7 +26,7 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     let check = crc32c::crc32c_append(crc32c::crc32c(&numbers), &head).to_le_bytes();
     let (disk, path) = (SimDisk::new(1), Path::new("/9-1.snap"));
     disk.put(path, input.damaged([&b"RAFTSNAP"[..], &numbers, &check, &head, &body].concat()));
-    raft_core::fuzzing::snapshot(&(Arc::new(disk) as Arc<dyn Disk>), path)
+    raft_core::internal::fuzzing::snapshot(&(Arc::new(disk) as Arc<dyn Disk>), path)
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {

@@ -1,7 +1,7 @@
 //! Messages between members, and replies to remote clients, through their conversions.
 
 use prost::Message as _;
-use raft_core::fuzzing;
+use raft_core::internal::fuzzing;
 use raft_core_wire::rpc::reply::{read_reply, write_reply};
 use telegraph_proto::raft::{self as proto, append_reply, propose_reply};
 

@@ -86,7 +86,7 @@ fn check_signature(request: &PushRequest, key: &str, origin: &str) {
     key.verify(signed.as_bytes(), &decode(signature)).unwrap();
     let claims: Value = serde_json::from_slice(&decode(signed.split_once('.').unwrap().1)).unwrap();
     assert_eq!(claims["aud"], origin);
-    let now = telegraph_sdk::unix_ms() / 1000;
+    let now = telegraph_sdk::internal::unix_ms() / 1000;
     assert!((now..now + 86_400).contains(&claims["exp"].as_u64().unwrap()));
 }
 

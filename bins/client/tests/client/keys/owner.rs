@@ -40,7 +40,8 @@ async fn a_change_that_is_interrupted_at_any_step_is_finished_with_the_same_code
     deliver(&bob, "alice", "hello").await;
     for step in [RequestLost, ReplyLost, Changed, HandoversSaved, LoggedIn, StoreTakenOver] {
         alice = reopen(alice).await;
-        let (secret, vault) = (format!("password of {step:?}"), alice.profile().vault().unwrap());
+        let (secret, vault) =
+            (format!("password of {step:?}"), alice.internal().profile().vault().unwrap());
         match step {
             RequestLost => gateway.inject("POST /recovery/new-key", Fault::RequestLost),
             ReplyLost => gateway.inject("POST /recovery/new-key", Fault::ReplyLost),
@@ -55,7 +56,7 @@ async fn a_change_that_is_interrupted_at_any_step_is_finished_with_the_same_code
             alice.login(None, &password(&secret)).await.unwrap();
         }
         match step {
-            HandoversSaved => alice.profile().save_vault(&vault.unwrap()).unwrap(),
+            HandoversSaved => alice.internal().profile().save_vault(&vault.unwrap()).unwrap(),
             StoreTakenOver => drop(alice.messenger().await.unwrap()),
             _ => {}
         }
@@ -81,10 +82,10 @@ async fn an_old_profile_a_contact_and_the_relay_pass_catch_up_with_two_changes()
     bob.go_offline().await.unwrap();
     let (first, old) = (id(&old).await, reopen(old).await);
     // A thief's statements can drive the numbers of a profile to their end.
-    let vault = old.profile().read("vault.json").unwrap().unwrap();
+    let vault = old.internal().profile().read("vault.json").unwrap().unwrap();
     let mut vault: Value = serde_json::from_slice(&vault).unwrap();
     *vault.get_mut("sequence").unwrap() = u64::MAX.into();
-    old.profile().write("vault.json", vault.to_string().as_bytes()).unwrap();
+    old.internal().profile().write("vault.json", vault.to_string().as_bytes()).unwrap();
     for client in [&old, &other] {
         let refused = new_key(client, &code, PASSWORD).await.unwrap_err();
         assert!(format!("{refused:?}").contains("same-password"), "{refused:?}");
@@ -106,7 +107,7 @@ async fn an_old_profile_a_contact_and_the_relay_pass_catch_up_with_two_changes()
     assert_eq!(texts(&old, "bob").await, ["before", "after", "answer"]);
     assert_eq!(texts(&old, "alice").await, ["note"]);
 
-    let saved = || old.profile().read("relays.json").unwrap();
+    let saved = || old.internal().profile().read("relays.json").unwrap();
     until("a pass", async || saved().is_some()).await;
     let relays: rest::Relays = serde_json::from_slice(&saved().unwrap()).unwrap();
     assert_eq!(
@@ -141,7 +142,7 @@ async fn the_code_undoes_a_deletion_by_password_and_makes_one_final() {
     for refused in [recover(&alice, &code).await, new_key(&alice, &code, SECOND).await] {
         assert!(matches!(refused, Err(ClientError::WrongRecoveryCode)), "{refused:?}");
     }
-    assert_eq!(alice.profile().read("handovers").unwrap(), None);
+    assert_eq!(alice.internal().profile().read("handovers").unwrap(), None);
 }
 
 async fn recover(alice: &Client, code: &RecoveryCode) -> Result<RecoveryCode, ClientError> {
@@ -169,11 +170,11 @@ async fn a_recovery_leaves_a_code_that_is_saved_in_the_profile_alone() {
     std::fs::write(&saved, code.to_string()).unwrap();
     let new = Box::pin(alice.recover(None, &code, &password(SECOND))).await.unwrap();
     Box::pin(alice.login(None, &password(SECOND))).await.unwrap();
-    alice.keep_recovery_code(&new).await.unwrap();
-    let kept = alice.kept_recovery_code().await.unwrap().unwrap();
+    alice.internal().keep_recovery_code(&new).await.unwrap();
+    let kept = alice.internal().kept_recovery_code().await.unwrap().unwrap();
     assert_eq!(kept.as_str(), new.recovery_code.as_str());
     alice.finish_recovery().unwrap();
-    assert!(alice.kept_recovery_code().await.unwrap().is_none());
+    assert!(alice.internal().kept_recovery_code().await.unwrap().is_none());
     assert_eq!(std::fs::read_to_string(saved).unwrap(), code.to_string());
 }
 
@@ -184,8 +185,11 @@ async fn an_unconfirmed_code_is_not_shown_after_a_second_recovery_has_replaced_i
     let code = enrol(&alice, "alice").await;
     let new = Box::pin(alice.recover(None, &code, &password(THIRD))).await.unwrap();
     enter(&alice, "alice", THIRD).await;
-    assert_eq!(alice.kept_recovery_code().await.unwrap().as_ref(), Some(&new.recovery_code));
+    assert_eq!(
+        alice.internal().kept_recovery_code().await.unwrap().as_ref(),
+        Some(&new.recovery_code)
+    );
     recover(&site.client("other"), &new.recovery_code.parse().unwrap()).await.unwrap();
     enter(&alice, "alice", SECOND).await;
-    assert_eq!(alice.kept_recovery_code().await.unwrap(), None);
+    assert_eq!(alice.internal().kept_recovery_code().await.unwrap(), None);
 }

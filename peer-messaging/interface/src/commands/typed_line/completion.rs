@@ -3,7 +3,7 @@
 use std::fs;
 
 use clap::{Arg, ValueHint};
-use telegraph_sdk::local_file::parse_path;
+use telegraph_sdk::internal::local_file::parse_path;
 use unicode_segmentation::UnicodeSegmentation;
 
 use crate::commands::typed_line::grammar::{

@@ -4,12 +4,13 @@
 use peer_messaging::content::ContentError;
 use peer_messaging::file::FileError;
 use peer_messaging::{AmendError, ComposeError, KeyError, MessengerError, StoreError};
-use telegraph_sdk::error::{ClientError, chain};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::internal::chain;
+use telegraph_sdk::internal::profile::ProfileError;
 use telegraph_sdk::keys::{REFUSED_FORGED, REFUSED_SPLIT, REFUSED_STRICT};
 use telegraph_sdk::managers::error::{LOST_BY_RESTORE, ManagerError};
 use telegraph_sdk::options::OptionsError;
 use telegraph_sdk::password::PasswordError;
-use telegraph_sdk::profile::ProfileError;
 use telegraph_sdk::trust::TrustError;
 
 use crate::text::language::{Phrase, phrase};

@@ -10,9 +10,9 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::{Peer, Status};
+use telegraph_sdk::internal::pulse::Pulse;
+use telegraph_sdk::internal::unix_ms;
 use telegraph_sdk::managers::ManagerClient;
-use telegraph_sdk::managers::pulse::Pulse;
-use telegraph_sdk::unix_ms;
 
 use crate::response::row::ConversationRow;
 use crate::text::language::t;
@@ -69,7 +69,7 @@ impl Survey {
         pulse: Option<&Pulse>,
     ) -> Self {
         if pulse.is_none()
-            && let Err(answering) = managers.find_current().await
+            && let Err(answering) = managers.internal().find_current().await
         {
             let next_try_unix_ms = unix_ms() + INTERVAL.as_secs() * 1000;
             return Self {
@@ -77,12 +77,12 @@ impl Survey {
                 ..Self::default()
             };
         }
-        let limit = managers.distance().extend(INTERVAL);
+        let limit = managers.internal().distance().extend(INTERVAL);
         let Ok(Some(survey)) = tokio::time::timeout(limit, Self::list(managers, names)).await
         else {
             return Self::default();
         };
-        let longer_ms = managers.pulses().borrow().as_ref().map_or(0, longer_ms);
+        let longer_ms = managers.internal().pulses().borrow().as_ref().map_or(0, longer_ms);
         Self { revision: pulse.map(|it| it.revision), longer_ms, ..survey }
     }
 

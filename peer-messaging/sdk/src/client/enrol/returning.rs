@@ -5,9 +5,9 @@ use std::time::Duration;
 use telegraph_proto::rest::{Cluster, EndReason, OwnAccount, Secret};
 
 use crate::account::password::Password;
-use crate::client::Client;
 use crate::client::derived_keys::keys_for_vault;
 use crate::client::registration::registration;
+use crate::client::{Client, ClientInternals};
 use crate::directory::managers::error::{LOST_BY_RESTORE, ManagerError};
 use crate::error::ClientError;
 use crate::event::ClientEvent;
@@ -22,37 +22,7 @@ impl Client {
     /// on purpose, by a logout or from another session, stays ended. Does nothing if the managers
     /// do not answer soon.
     pub async fn renew(&self, password: &Password) -> Result<(), ClientError> {
-        self.take_back(password).await.map(drop)
-    }
-
-    /// Like [`Client::renew`]. Returns the managers' reason if another device had taken over.
-    #[doc(hidden)]
-    pub async fn take_back(&self, password: &Password) -> Result<Option<String>, ClientError> {
-        if self.state().await.account()?.token()?.is_none() {
-            return Ok(None);
-        }
-        let asked = self.managers().account();
-        match self.managers().distance().briefly(SESSION_CHECK_TIMEOUT, asked).await {
-            Some(Err(ManagerError::SessionEnded(why))) => {
-                let reason = self.managers().end_reason().filter(|it| *it != EndReason::Superseded);
-                let Some(reason) = reason.filter(|it| it.is_replaced() || it.may_resume()) else {
-                    return Ok(None);
-                };
-                self.login(None, password).await?;
-                Ok(reason.is_replaced().then(|| telegraph_proto::text::printable(&why)))
-            }
-            _ => Ok(None),
-        }
-    }
-
-    /// Saves the end of the session, if the managers have reported one to this client. Going online
-    /// then needs a login, so a former password does not work while they are away.
-    #[doc(hidden)]
-    pub async fn save_session_end(&self, why: &str) -> Result<(), ClientError> {
-        if self.managers().end_reason().is_some() {
-            self.state().await.account()?.end_session(self.managers(), why.into())?;
-        }
-        Ok(())
+        self.internal().take_back(password).await.map(drop)
     }
 
     /// Registers this profile's account again, after a restore of the managers has lost it. Key,
@@ -117,5 +87,35 @@ impl Client {
             self.inner.events.send(ClientEvent::ManagersRestored);
         }
         error
+    }
+}
+
+impl ClientInternals<'_> {
+    /// Like [`Client::renew`]. Returns the managers' reason if another device had taken over.
+    pub async fn take_back(self, password: &Password) -> Result<Option<String>, ClientError> {
+        if self.state().await.account()?.token()?.is_none() {
+            return Ok(None);
+        }
+        let asked = self.managers().account();
+        match self.managers().distance().briefly(SESSION_CHECK_TIMEOUT, asked).await {
+            Some(Err(ManagerError::SessionEnded(why))) => {
+                let reason = self.managers().end_reason().filter(|it| *it != EndReason::Superseded);
+                let Some(reason) = reason.filter(|it| it.is_replaced() || it.may_resume()) else {
+                    return Ok(None);
+                };
+                self.login(None, password).await?;
+                Ok(reason.is_replaced().then(|| telegraph_proto::text::printable(&why)))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Saves the end of the session, if the managers have reported one to this client. Going online
+    /// then needs a login, so a former password does not work while they are away.
+    pub async fn save_session_end(self, why: &str) -> Result<(), ClientError> {
+        if self.managers().end_reason().is_some() {
+            self.state().await.account()?.end_session(self.managers(), why.into())?;
+        }
+        Ok(())
     }
 }

@@ -14,7 +14,6 @@ pub(super) const FIRST_SIGN: Duration = Duration::from_secs(6);
 
 /// Round trip of the last handshake or read. A clone is the same measurement.
 #[derive(Debug, Clone, Default)]
-#[doc(hidden)]
 pub struct Distance(Arc<Mutex<Option<Duration>>>);
 
 impl Distance {
@@ -32,7 +31,6 @@ impl Distance {
     }
 
     /// Returns a limit that suits one network, plus the round trips of TCP, TLS and a request.
-    #[doc(hidden)]
     pub fn extend(&self, limit: Duration) -> Duration {
         limit + 3 * self.round_trip()
     }

@@ -6,10 +6,10 @@ use telegraph_proto::account::Username;
 use telegraph_proto::rest;
 use tokio::sync::watch;
 
-use crate::directory::managers::ManagerClient;
 use crate::directory::managers::endpoint::READ_TIMEOUT;
 use crate::directory::managers::error::ManagerError;
 use crate::directory::managers::pulse::{MAX_INTERVAL, MAX_WATCHED, Pulse};
+use crate::directory::managers::{ManagerClient, ManagerInternals};
 
 #[derive(serde::Deserialize)]
 struct Renewed {
@@ -52,16 +52,16 @@ impl ManagerClient {
     pub(crate) fn key_news(&self) -> watch::Receiver<rest::KeyNews> {
         self.inner.key_news.subscribe()
     }
+}
 
+impl ManagerInternals<'_> {
     /// Returns the pulses. `None` follows once, when a reply has no revision.
-    #[doc(hidden)]
-    pub fn pulses(&self) -> watch::Receiver<Option<Pulse>> {
+    pub fn pulses(self) -> watch::Receiver<Option<Pulse>> {
         self.inner.pulses.subscribe()
     }
 
     /// Makes heartbeats also watch these users, as far as there is room.
-    #[doc(hidden)]
-    pub fn watch_for_display(&self, names: &[Username]) {
+    pub fn watch_for_display(self, names: &[Username]) {
         self.state().displayed = names.iter().map(Username::to_string).collect();
     }
 }

@@ -7,32 +7,11 @@ use reqwest::Method;
 use telegraph_proto::account::Username;
 use telegraph_proto::rest;
 
-use crate::directory::managers::ManagerClient;
 use crate::directory::managers::endpoint::Call;
 use crate::directory::managers::error::ManagerError;
+use crate::directory::managers::{ManagerClient, ManagerInternals};
 
 impl ManagerClient {
-    /// Finds a manager that reaches a leader, and prefers it: the presence that others report may
-    /// be of any age. Fails with the number of managers that answer.
-    #[doc(hidden)]
-    pub async fn find_current(&self) -> Result<(), usize> {
-        let (call, endpoints, mut answering) =
-            (Self::read_call(&["cluster"]), self.endpoints(), HashSet::new());
-        let (preferred, others) = endpoints.split_at(endpoints.len().min(1));
-        for group in [preferred, others] {
-            let answers = join_all(group.iter().map(|it| it.attempt::<rest::Cluster>(&call))).await;
-            for (endpoint, answer) in group.iter().zip(answers) {
-                let Ok(cluster) = answer else { continue };
-                if cluster.leader != 0 {
-                    self.prefer(endpoint);
-                    return Ok(());
-                }
-                answering.insert(cluster.node_id);
-            }
-        }
-        Err(answering.len())
-    }
-
     /// `POST /relays`. Managers are updated one by one, so if one names no relay, another is asked,
     /// which `turn` chooses. For 0, there is no second question.
     pub(crate) async fn relays(&self, turn: usize) -> Result<rest::Relays, ManagerError> {
@@ -79,5 +58,27 @@ impl ManagerClient {
         let mut call = self.authorized(Self::read_call(&["heartbeat"]));
         call.method = Method::DELETE;
         self.call::<serde_json::Value>(call).await.map(drop)
+    }
+}
+
+impl ManagerInternals<'_> {
+    /// Finds a manager that reaches a leader, and prefers it: the presence that others report may
+    /// be of any age. Fails with the number of managers that answer.
+    pub async fn find_current(self) -> Result<(), usize> {
+        let (call, endpoints, mut answering) =
+            (ManagerClient::read_call(&["cluster"]), self.endpoints(), HashSet::new());
+        let (preferred, others) = endpoints.split_at(endpoints.len().min(1));
+        for group in [preferred, others] {
+            let answers = join_all(group.iter().map(|it| it.attempt::<rest::Cluster>(&call))).await;
+            for (endpoint, answer) in group.iter().zip(answers) {
+                let Ok(cluster) = answer else { continue };
+                if cluster.leader != 0 {
+                    self.prefer(endpoint);
+                    return Ok(());
+                }
+                answering.insert(cluster.node_id);
+            }
+        }
+        Err(answering.len())
     }
 }

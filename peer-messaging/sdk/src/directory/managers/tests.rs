@@ -475,7 +475,10 @@ async fn authorities_that_a_trusted_manager_names_are_kept_and_those_of_stranger
             let fingerprints = vec![hex::encode(Sha256::digest(&new.der))];
             let added = is_kept.then_some(ClientEvent::AuthorityAdded { fingerprints });
             assert_eq!(
-                [client.take_new_authorities(), client.take_new_authorities()],
+                [
+                    client.internal().take_new_authorities(),
+                    client.internal().take_new_authorities()
+                ],
                 [added, None]
             );
             if is_kept {

@@ -23,12 +23,13 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::broadcast::Receiver;
 use tokio_rustls::TlsAcceptor;
 
+use crate::account::unix_ms;
 use crate::directory::managers::tests::{Authority, authority};
 use crate::directory::tests::CLUSTER;
 use crate::event::keys::KeyWarning;
 use crate::profile::Profile;
 use crate::profile::vault::Vault;
-use crate::{Client, ClientEvent, Options, Password, Trust, unix_ms};
+use crate::{Client, ClientEvent, Options, Password, Trust};
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(300);
 pub(super) const PASSWORD: &str = "long enough";

@@ -12,7 +12,7 @@ use raft_core_client::request::KeyedRequest;
 use raft_core_client::{Client, ClientConfig, Command, CommandError, Packer, ProposeError, codec};
 use raft_core_net::discovery::Discovery;
 use raft_core_wire::rpc::propose::{Propose, propose, propose_batch};
-use raft_core_wire::rpc::session::{Session, propose_once, try_propose_once};
+use raft_core_wire::rpc::session::{open_session, propose_once, try_propose_once};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
@@ -78,7 +78,7 @@ pub(super) struct Caller(Box<Call>);
 
 impl Caller {
     pub(super) async fn new<P: Propose>(way: &P, kind: Kind, timeout: Duration) -> Caller {
-        let session = Session::open(way, TIMEOUT).await.unwrap();
+        let session = open_session(way, TIMEOUT).await.unwrap();
         let of_packs = session.clone();
         let packer = Packer::<Operation, u64>::new(10, timeout, move |pack: Arc<Vec<_>>, left| {
             let session = of_packs.clone();

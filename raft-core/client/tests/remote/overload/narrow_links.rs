@@ -4,7 +4,8 @@
 use std::ops::Deref;
 use std::time::Duration;
 
-use raft_core::testing::{Cluster, LogKind, TypedCluster, simulate_on_this_thread};
+use raft_core::internal::testing::simulate_on_this_thread;
+use raft_core::testing::{Cluster, LogKind, TypedCluster};
 use raft_core::{Node, ReadLevel};
 use raft_core_client::{ProposeError, SessionId};
 use raft_core_wire::rpc::propose::Propose;
@@ -60,7 +61,9 @@ impl Narrow {
         let cluster = plan.start_typed().await;
         let leader_id = cluster.leader().await;
         let follower_id = leader_id % 3 + 1;
-        cluster.wait("the rules", || cluster.node(leader_id).is_upgrade_finished()).await;
+        cluster
+            .wait("the rules", || cluster.node(leader_id).internal().is_upgrade_finished())
+            .await;
 
         // Each command has about a hundred bytes around it.
         let bits = u64::from(CAPACITY) * (HEAVY.bytes as u64 + 100) * 8;

@@ -1,7 +1,7 @@
 //! Decides whether a command belongs to the table of sessions or to that of keys.
 
 use raft_core_wire::position::Position;
-use raft_core_wire::request::KeyedRequest;
+use raft_core_wire::request;
 use telegraph_proto::raft as proto;
 
 use crate::consensus::apply::sessions::{SessionDecision, SessionStamp, Sessions};
@@ -24,7 +24,7 @@ impl Sessions {
 
     /// Compares the request of a repeated key with the first one, if their hashes allow that.
     pub(crate) fn is_same_request(&self, stamp: SessionStamp, hash: Option<u64>) -> Option<bool> {
-        KeyedRequest::compare_hashes(self.keys.as_ref()?.request_of(&stamp.client)?, hash?)
+        request::compare_hashes(self.keys.as_ref()?.request_of(&stamp.client)?, hash?)
     }
 
     /// Decides about a command that concerns the table of keys. Returns `None` for all others, and

@@ -32,7 +32,7 @@ pub(super) fn set(host: &Host, name: &str, field: &str, value: impl Into<Value>)
 pub(super) fn links_expire_and_are_few(host: &Host) {
     let is_void = |link: &Caller| link.try_password(&password("alice")).0 == 401;
     let (replaced, old) = (Caller::with_link(host, "new"), Caller::with_link(host, "new"));
-    set(host, "new", "created_unix_ms", telegraph_sdk::unix_ms() - 600_000);
+    set(host, "new", "created_unix_ms", telegraph_sdk::internal::unix_ms() - 600_000);
     assert!(is_void(&replaced) && is_void(&old));
     let foreign = Caller::with_link(host, "new");
     set(host, "new", "username", "former");
@@ -79,7 +79,7 @@ pub(super) fn guesses_are_counted_across_a_kill(host: &mut Host, owner: &Caller)
     host.restart();
     assert_eq!(guess(&right), "error-browser-wait");
     set(host, "stolen", "failed_attempts", 19);
-    set(host, "stolen", "last_attempt_unix_ms", telegraph_sdk::unix_ms() - 60_000);
+    set(host, "stolen", "last_attempt_unix_ms", telegraph_sdk::internal::unix_ms() - 60_000);
     assert_eq!(guess("a wrong one"), "error-wrong-password");
     assert_eq!(stolen.try_password(&right).0, 401);
 

@@ -37,7 +37,12 @@ fn a_link_creates_one_account_whose_browsers_pair_and_revoke_each_other() {
 fn enrol(host: &Host) -> Caller {
     let [replaced, expired] = [(); 2].map(|()| Caller::opening(host, &host.enrolment_link()));
     assert_eq!([&replaced, &expired].map(|it| it.status("GET /api/link")), [401, 200]);
-    set(host, "first browser", "created_unix_ms", telegraph_sdk::unix_ms() - 24 * 3_600_000);
+    set(
+        host,
+        "first browser",
+        "created_unix_ms",
+        telegraph_sdk::internal::unix_ms() - 24 * 3_600_000,
+    );
     assert_eq!(expired.status("GET /api/link"), 401);
 
     let link = Caller::opening(host, &host.enrolment_link());

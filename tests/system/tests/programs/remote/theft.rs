@@ -1,7 +1,7 @@
 //! What a stolen phone cannot do.
 
 use serde_json::{Value, json};
-use telegraph_sdk::profile::Profile;
+use telegraph_sdk::internal::profile::Profile;
 use telegraph_service::testing::{shown, text};
 use telegraph_system_tests::remote::Host;
 use telegraph_system_tests::site::password;
