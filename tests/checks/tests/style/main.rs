@@ -17,6 +17,7 @@ mod rooms;
 mod size;
 mod skips;
 mod source;
+mod surface;
 mod threads;
 mod words;
 
@@ -60,6 +61,20 @@ fn a_file_is_named_after_what_it_holds() {
 #[test]
 fn files_and_components_of_a_crate_do_not_import_each_other_in_cycles() {
     none(imports::check(&rust_sources()));
+}
+
+/// What only our own crates call belongs to `NodeInternals`.
+#[test]
+fn a_node_has_at_most_sixty_public_methods() {
+    let methods = surface::node_methods(&rust_sources());
+    assert!((1..=60).contains(&methods.len()), "{} methods: {methods:#?}", methods.len());
+}
+
+/// What only our own crates need belongs into a public crate's module `internal`.
+#[test]
+fn at_most_fifty_items_are_hidden_one_by_one() {
+    let items = surface::hidden_items(&rust_sources());
+    assert!(items.len() <= 50, "{} hidden items: {items:#?}", items.len());
 }
 
 #[test]
