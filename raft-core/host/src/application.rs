@@ -6,7 +6,7 @@ use axum::Router;
 use clap::ArgMatches;
 use futures_util::future::BoxFuture;
 use raft_core::error::StartError;
-use raft_core::offline::contents::BackupContents;
+use raft_core::internal::contents::BackupContents;
 use raft_core::{Node, NodeBuilder, Position};
 use raft_core_ops::backup::restore::contents::ReadContent;
 use raft_core_ops::embedded::inspection::{Inspector, Lines};

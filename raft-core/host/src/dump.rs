@@ -4,7 +4,7 @@ use std::io::{Write, sink};
 
 use raft_core::command::codec;
 #[cfg(feature = "tables")]
-use raft_core_redb::inspection::RawTable;
+use raft_core_redb::internal::inspection::RawTable;
 use raft_core_wire::schema::StoredForm;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

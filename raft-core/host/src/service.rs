@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use raft_core::command::schema::Types;
 use raft_core::command::{Handle, Protocol, TypedAppliedCommand};
 use raft_core::error::StartError;
-use raft_core::offline::contents::BackupContents;
+use raft_core::internal::contents::BackupContents;
 use raft_core::query::Queries;
 use raft_core::{NodeBuilder, TypedNode};
 use raft_core_ops::backup::restore::contents::Content;
@@ -135,6 +135,6 @@ impl<M: RedbQueries<Query: Serialize>> Service for OnDisk<M> {
     }
 
     fn dump(node: &RedbNode<M>, table: Option<&str>, to: &mut dyn Write) -> anyhow::Result<()> {
-        dump::tables(raft_core_redb::inspection::tables(node.reader())?, table, to)
+        dump::tables(raft_core_redb::internal::inspection::tables(node.reader())?, table, to)
     }
 }

@@ -237,11 +237,11 @@ impl Life {
 
         // Only the program knows of its stop and its flags.
         running.is_met &= !self.stopping.is_cancelled();
-        let refusal = self.node.refusals().into_iter().next();
+        let refusal = self.node.internal().refusals().into_iter().next();
         if let Some(advice) = refusal.and_then(|(_, why)| (self.hooks.advise)(&why)) {
             member.detail = format!("{}. {advice}", member.detail);
         }
-        if self.node.is_fenced() {
+        if self.node.internal().is_fenced() {
             applied.detail += ". --no-fence overrides the fence";
         }
         [running, member, leader, applied]
@@ -299,7 +299,7 @@ impl Life {
     /// Ends the tasks, and then stops the node, which they need.
     pub async fn stop(&self) -> Result<(), StopReason> {
         // Before the socket closes, so that a command always learns of the removal.
-        if self.was_removed() && !self.node.is_replaced() {
+        if self.was_removed() && !self.node.internal().is_replaced() {
             socket::note_removal(&self.data_dir);
         }
         self.stop_tasks().await;

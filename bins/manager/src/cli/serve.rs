@@ -146,7 +146,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
             () = signals.stop() => None,
         };
         let is_removed = matches!(failed, Some(ManagerError::Stopped(StopReason::Removed)));
-        if !(is_removed && manager.node().is_replaced()) {
+        if !(is_removed && manager.node().internal().is_replaced()) {
             break (manager, failed);
         }
         // Its error is the removal.

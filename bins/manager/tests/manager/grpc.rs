@@ -52,7 +52,7 @@ fn renew(server: &TestManager, from: &TestManager) -> RenewRequest {
         cluster_id: server.manager.node().cluster_id().as_bytes().to_vec(),
         from_node_id: from.node_id(),
         renewals: vec![renewal()],
-        from_incarnation: from.manager.node().incarnation().to_vec(),
+        from_incarnation: from.manager.node().internal().incarnation().to_vec(),
     }
 }
 

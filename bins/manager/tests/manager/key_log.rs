@@ -55,7 +55,7 @@ pub(crate) async fn signed(server: &TestManager, token: &str, size: u64) -> Opti
         let reply = server.send_request("GET", "/keys/checkpoint", Some(token), None).await;
         head = (reply.status == 200).then(|| {
             let checkpoint = Checkpoint::verify(&bytes(&reply.message()["checkpoint"])).unwrap();
-            assert_eq!(checkpoint.signer, server.manager.node().signing_key());
+            assert_eq!(checkpoint.signer, server.manager.node().internal().signing_key());
             checkpoint.head
         });
         reply.kind() == "forbidden" || head.is_some_and(|it| it.size >= size)

@@ -112,7 +112,8 @@ async fn an_idle_directory_ticks_but_does_not_rush_after_its_clock() {
     let (before, began) = (reader.log_time_unix_ms(), std::time::Instant::now());
     let mut config = environment.config(1).node;
     config.readable_version = Command::NEWEST_VERSION;
-    let node = raft_core::Node::start(config, store.ticking(interval)).await.unwrap();
+    let node =
+        raft_core::NodeBuilder::from(config).start_on_disk(store.ticking(interval)).await.unwrap();
     let passed = || Duration::from_millis(reader.log_time_unix_ms() - before);
     wait_until("two ticks", STEP_TIMEOUT, || passed() >= 10 * interval);
     assert!(passed() <= began.elapsed() + interval, "{:?} in {:?}", passed(), began.elapsed());

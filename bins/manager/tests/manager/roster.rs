@@ -18,7 +18,7 @@ async fn only_a_newer_roster_of_the_own_authority_and_cluster_is_taken() {
     let (manager, own) = (&server.manager, &environment.authority);
     let older = manager.renew_roster(own).await.unwrap();
     let current = manager.renew_roster(own).await.unwrap();
-    assert!(current.lists(&manager.node().signing_key()));
+    assert!(current.lists(&manager.node().internal().signing_key()));
     let draft = manager.draft_roster().await.unwrap();
     let with = |change: fn(&mut RosterBody)| {
         let mut body = draft.clone();

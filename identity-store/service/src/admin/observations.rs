@@ -35,7 +35,7 @@ pub(crate) fn describe(edge: &Edge) -> ManagerStatus {
         accounts_online: counts.online,
         requests: Some(timing(count, seconds)),
         syncs: Some(timing(health.syncs, health.sync_time.as_secs_f64())),
-        signing_key: node.signing_key().into(),
+        signing_key: node.internal().signing_key().into(),
         roster_size: roster.size as u32,
         confirms_keys: roster.confirms,
         lacks_discovery: edge.discovery_addr.is_none(),

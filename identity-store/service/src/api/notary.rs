@@ -171,7 +171,9 @@ impl Follower {
     fn sign(&mut self, past: Head) -> io::Result<Standing> {
         let (node, head) = (&self.node, self.read.1);
         let ids = [node.lineage_id(), node.cluster_id()].map(|it| *it.as_bytes());
-        let signed = Checkpoint::new(ids, head, unix_ms(), node.signing_key(), |it| node.sign(it));
+        let signed = Checkpoint::new(ids, head, unix_ms(), node.internal().signing_key(), |it| {
+            node.internal().sign(it)
+        });
         // After a failure, the file may have either head.
         self.past = None;
         if head != past {
@@ -184,7 +186,7 @@ impl Follower {
     /// Returns `None` if the file is damaged. A new key or a restored cluster has no past.
     fn load(&self) -> io::Result<Option<Head>> {
         let is_own = |it: &Checkpoint| {
-            it.signer == self.node.signing_key()
+            it.signer == self.node.internal().signing_key()
                 && it.instance_id == *self.node.cluster_id().as_bytes()
         };
         match read(&RealDisk, &self.path, 4096) {

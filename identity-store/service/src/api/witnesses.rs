@@ -45,7 +45,7 @@ impl Witnesses {
         let questions = self.ask_all(node, roster, size);
         let answers = questions.iter().map(|it| timeout_at(it.asked + PATIENCE, it.answer.clone()));
         let mut answers = FuturesUnordered::from_iter(answers);
-        let mut signers = usize::from(roster.lists(&node.signing_key()));
+        let mut signers = usize::from(roster.lists(&node.internal().signing_key()));
         while signers < roster.majority()
             && let Some(answer) = answers.next().await
         {

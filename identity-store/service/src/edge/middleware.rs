@@ -110,7 +110,7 @@ fn admit_request(
         return Err(Failure::new(ProblemKind::NoLeader, detail));
     }
     // Lookups read the state without asking the node.
-    if edge.api.node.is_fenced() && !is_for_operators {
+    if edge.api.node.internal().is_fenced() && !is_for_operators {
         let detail = "this manager is fenced, because its data differs: ask another one";
         return Err(Failure::new(ProblemKind::NoLeader, detail));
     }

@@ -120,7 +120,7 @@ pub(super) async fn cluster(
         // backup.
         cluster_id: edge.api.node.lineage_id().to_string(),
         node_id: status.node_id,
-        leader: status.leader.filter(|_| edge.api.node.reaches_leader()).unwrap_or(0),
+        leader: status.leader.filter(|_| edge.api.node.internal().reaches_leader()).unwrap_or(0),
         voters: u32::try_from(members.len()).unwrap_or(u32::MAX),
         managers: edge.api.addresses_for_clients(members),
         version: if shows_version { raft_core::metric::build() } else { "" }.into(),
@@ -164,7 +164,7 @@ pub(crate) fn families(edge: &Edge) -> Result<Vec<Family>, ApiError> {
 fn own_metrics(edge: &Edge) -> Result<Page, ApiError> {
     let api = &edge.api;
     let mut page = Page::new("telegraph_");
-    let name = format!("name=\"{}\"", api.node.own_member().name);
+    let name = format!("name=\"{}\"", api.node.internal().own_member().name);
     page.gauge("manager_info", &name, "1, with the name of the manager.", 1);
     let votes = api.node.members().is_voter(api.node.status().node_id);
     page.gauge("manager_votes", "", "1 if this manager has a vote.", u64::from(votes));

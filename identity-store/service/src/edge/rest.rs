@@ -194,7 +194,8 @@ pub(super) async fn heartbeat(
     let watch: Result<BTreeSet<Username>, Failure> =
         request.watch.iter().map(|name| parse("watch", name)).collect();
     let username = parse("username", &request.username)?;
-    let revision = edge.api.node.reaches_leader().then(|| edge.api.reader.position().index);
+    let revision =
+        edge.api.node.internal().reaches_leader().then(|| edge.api.reader.position().index);
     let found = edge.api.heartbeat(&user, &username, &watch?)?;
     edge.api.extend_session(&user).await;
     let lease_ms = u64::try_from(edge.api.presence.lease().as_millis()).unwrap_or(u64::MAX);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use identity_store::{Command, IdentityStore, accounts_in_snapshot};
-use raft_core::offline::contents::BackupContents;
+use raft_core::internal::contents::BackupContents;
 use raft_core_ops::admin::query::{self, LocalNode};
 use raft_core_ops::backup::restore::contents::{Content, counted};
 use raft_core_ops::backup::restore::trial::{self, Trial};

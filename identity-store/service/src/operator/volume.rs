@@ -6,8 +6,8 @@ use std::io;
 use std::path::Path;
 
 use anyhow::{Result, bail, ensure};
+use raft_core::internal::contents::BackupContents;
 use raft_core::offline::backup::verify_backup;
-use raft_core::offline::contents::BackupContents;
 use raft_core::offline::identity::identity;
 use raft_core_base::disk::{Disk as _, RealDisk};
 use raft_core_ops::backup::restore::contents::Content;

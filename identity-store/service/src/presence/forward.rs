@@ -68,7 +68,7 @@ async fn send(
         cluster_id: node.cluster_id().as_bytes().to_vec(),
         from_node_id: node.status().node_id,
         renewals,
-        from_incarnation: node.incarnation().to_vec(),
+        from_incarnation: node.internal().incarnation().to_vec(),
     };
     let channel = node.channel(leader).ok_or(ForwardError::NoChannel(leader))?;
     let mut client = ManagerServiceClient::new(channel);

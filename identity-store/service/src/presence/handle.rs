@@ -107,7 +107,7 @@ impl PresenceHandle {
     /// Returns `true` if a node id belongs to a manager of this cluster, and the incarnation to
     /// that manager.
     pub(crate) fn is_member(&self, node_id: u64, incarnation: &[u8]) -> bool {
-        self.shared.node.get().is_some_and(|node| node.knows(node_id, incarnation))
+        self.shared.node.get().is_some_and(|node| node.internal().knows(node_id, incarnation))
     }
 
     fn put(&self, updates: impl IntoIterator<Item = (AccountId, PresenceUpdate)>) {

@@ -21,7 +21,7 @@ use crate::log_target::LOG;
 pub(crate) const VIEW: &str = "view";
 pub(crate) const KEY_LOG_HEAD: &str = "key-log.head";
 
-/// Sets the data of a stopped manager aside that [was replaced](raft_core::Node::is_replaced), so
+/// Sets the data of a stopped manager aside that was replaced, so
 /// that it joins its cluster again at the next start.
 pub fn set_aside(data_dir: &Path) -> Result<(), OfflineError> {
     let kept = rejoin::set_aside(data_dir, &[VIEW, KEY_LOG_HEAD])?;

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use raft_core::command::codec::{self, Variants};
-use raft_core::command::schema::Checksum;
+use raft_core_wire::codec;
+use raft_core_wire::codec::Variants;
+use raft_core_wire::schema::Checksum;
 
 use crate::gateway::body::UnknownFields;
 use crate::gateway::exchange::{Exchange, require_scope};

@@ -65,7 +65,7 @@ impl<S: Service> Backend<S> {
         let at = replay.position;
         let reached = node.wait_for_read(ReadLevel::AtLeast(at), timeout).await;
         reached.map_err(|error| Kind::OutcomeUnknown.because(error))?;
-        let first = node.command_at(at, timeout).await.filter(|first| !first.is_void());
+        let first = node.internal().command_at(at, timeout).await.filter(|first| !first.is_void());
         let is_same_command = first.and_then(|first| {
             if first.payload == again.payload {
                 return Some(true);
@@ -86,7 +86,7 @@ impl<S: Service> Backend<S> {
     /// Returns what equal commands have in common, even if hash maps or an earlier release give
     /// them other bytes. The first part tells lists from sets, and the second compares texts.
     fn identity(&self, version: u32, payload: &[u8]) -> Option<(u64, u64)> {
-        let command = S::Protocol::read_command(version, payload).ok()?;
+        let command = S::Protocol::decode_command(version, payload).ok()?;
         let json = serde_json::to_value(&command).unwrap_or_default();
         Some((self.command_checksum.of(&codec::encode(&command).ok()?), unordered_hash(&json)))
     }
@@ -107,7 +107,7 @@ async fn propose_once(
     {
         return Err(gateway.quotas.refuse_key(life, pause));
     }
-    let applied = node.try_propose_hashed(request, command, timeout).await;
+    let applied = node.internal().try_propose_hashed(request, command, timeout).await;
     let may_be_new = match &applied {
         Ok(applied) => !applied.replayed,
         Err(ProposeError::ReplyForgotten | ProposeError::ReplyNotKept { .. }) => false,

@@ -238,7 +238,7 @@ impl Passage {
     fn check_node(&self) -> Result<(), Problem> {
         if self.gateway.replica.stopping.is_cancelled() {
             Err(is_stopping())
-        } else if self.gateway.replica.node.is_fenced() {
+        } else if self.gateway.replica.node.internal().is_fenced() {
             Err(ReadError::Fenced.into())
         } else if self.connection.purpose == Purpose::HealthChecks {
             Err(too_many("connections"))

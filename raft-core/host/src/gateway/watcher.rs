@@ -111,7 +111,7 @@ impl Turns {
         let mut owed = self.owed.lock().await;
         let began = Instant::now();
         let queries = waiters.iter().take(TURN_QUERIES).map(|it| it.query.clone()).collect();
-        for found in self.node.repeat_queries(queries, self.timeout).await {
+        for found in self.node.internal().repeat_queries(queries, self.timeout).await {
             let Some(waiter) = waiters.pop_front() else { break };
             match found {
                 Ok(same) if self.hasher.hash_one(&same.value) == waiter.seen => {

@@ -9,7 +9,6 @@ use std::time::Duration;
 use raft_core::command::Protocol;
 use raft_core::membership::Role;
 use raft_core::query::Queries;
-use raft_core::testing::keep_old_rules;
 use raft_core::{Context, StateMachine};
 use raft_core_host::axum::routing::get;
 use raft_core_host::axum::{Extension, Router};
@@ -194,7 +193,9 @@ where
     host.flags::<Flags>()
         .configure(|builder, flags| match flags.snapshot_after {
             Some(entries) => builder.configure(|config| config.snapshot_after_entries = entries),
-            None => keep_old_rules(builder, flags.old_rules).never_votes(flags.stays_learner),
+            None => builder
+                .configure(|config| config.internal.keep_old_rules = flags.old_rules)
+                .never_votes(flags.stays_learner),
         })
         .routes(move |node, _| {
             follow_role(node.node());

@@ -1,7 +1,6 @@
 //! The limits of each token. All callers have one address, as behind a proxy.
 
 use futures_util::future::join_all;
-use raft_core::testing::keep_old_rules;
 use raft_core_host::testing::{TestHost, TestResponse};
 use telegraph_test_support::until;
 use tokio::time::Instant;
@@ -64,7 +63,9 @@ async fn a_flood_gets_its_rate_and_no_more() {
 #[tokio::test]
 async fn a_token_has_its_share_of_keys_and_can_always_retry() {
     for has_old_rules in [false, true] {
-        let host = host().configure(move |builder, _| keep_old_rules(builder, has_old_rules));
+        let host = host().configure(move |builder, _| {
+            builder.configure(|config| config.internal.keep_old_rules = has_old_rules)
+        });
         let service = TestHost::start(host, &["--token-keys=2", "--request-timeout=4m"]).await;
         let [acme, beta] = ["acme", "beta"].map(|name| service.caller(name, ALL));
         for (key, sum) in [("a", 1), ("a", 1), ("a", 1), ("b", 2), ("a", 1), ("b", 2)] {

@@ -64,7 +64,7 @@ pub async fn wait_until_expendable(
     let own = node.status().node_id;
     for attempt in 0.. {
         // Until a vote has been passed for good, the old voters need their majority too.
-        let is_passing = attempt > 0 && node.members().changing && node.reaches_leader();
+        let is_passing = attempt > 0 && node.members().changing && node.internal().reaches_leader();
         let cluster = inquire(node, describe, own).await;
         if is_expendable(&cluster, own) && !is_passing {
             return;

@@ -141,9 +141,9 @@ pub async fn change_as_leader(
             "the request names no membership change; this is a bug in the calling program",
         )
     })?;
-    let before = node.quorum_after(None, None).map_err(refused)?;
+    let before = node.internal().quorum_after(None, None).map_err(refused)?;
     let planned = Planned::new(&node.members(), node.status().node_id, change)?;
-    let after = node.quorum_after(planned.leaving, planned.joining).map_err(refused)?;
+    let after = node.internal().quorum_after(planned.leaving, planned.joining).map_err(refused)?;
     let mut member = planned.member.clone();
     if !request.dry_run && !planned.is_done {
         member =
@@ -286,7 +286,7 @@ async fn make(
         Change::Promote(_) => node.promote(id, timeout).await,
         Change::Replace(_) => node.replace(planned.replaced.unwrap_or_default(), id, timeout).await,
         Change::PassVote(_) => {
-            node.pass_vote(planned.leaving.unwrap_or_default(), id, timeout).await
+            node.internal().pass_vote(planned.leaving.unwrap_or_default(), id, timeout).await
         }
         Change::Remove(_) => node.remove(id, timeout).await,
         Change::Transfer(_) => return transfer(node, program, id).await.map(Some),

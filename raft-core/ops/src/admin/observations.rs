@@ -60,8 +60,8 @@ pub fn advice_on_distance(advised: Duration, Program { noun, .. }: Program) -> S
 }
 
 fn distance(node: &Node, program: Program) -> Option<Check> {
-    let longest = node.round_trips().into_values().max()?;
-    let limit = node.max_round_trip();
+    let longest = node.internal().round_trips().into_values().max()?;
+    let limit = node.internal().max_round_trip();
     let advised = node.advised_round_trip();
     let mut detail = format!("round trips take up to {longest:.1?}, the timing allows {limit:?}");
     detail.extend(advised.map(|it| format!(": {}", advice_on_distance(it, program))));
@@ -103,7 +103,9 @@ fn log_time(node: &Node, Program { command, noun, .. }: Program) -> Option<Check
 }
 
 fn certificate(node: &Node, Program { command, .. }: Program) -> Option<Check> {
-    node.certificate_expiry().filter(|until| *until <= Duration::from_millis(unix_ms()))?;
+    node.internal()
+        .certificate_expiry()
+        .filter(|until| *until <= Duration::from_millis(unix_ms()))?;
     let detail = format!("it has expired, so new connections fail; run `{command} certs renew`");
     Some(Check { name: "certificate".into(), is_met: false, detail })
 }
@@ -111,7 +113,7 @@ fn certificate(node: &Node, Program { command, .. }: Program) -> Option<Check> {
 /// Shows the id by which a refusal or a difference of replies names the build of a typed service.
 fn build(node: &Node) -> Option<Check> {
     let version = node.stored_versions()?.build;
-    let detail = format!("{}, of VERSION {version}", node.build_id()?);
+    let detail = format!("{}, of VERSION {version}", node.internal().build_id()?);
     Some(Check { name: "build".into(), is_met: true, detail })
 }
 
@@ -146,7 +148,10 @@ fn versions(node: &Node) -> Option<Check> {
 
 fn fence(node: &Node, Program { command, noun, .. }: Program) -> Option<Check> {
     let reason = node.fence_reason()?;
-    let build = node.build_id().map_or("the same build".into(), |build| format!("build {build}"));
+    let build = node
+        .internal()
+        .build_id()
+        .map_or("the same build".into(), |build| format!("build {build}"));
     let detail = format!(
         "{reason}. Usual causes are a changed `apply` and the order of a HashMap. The majority may \
          be wrong, so delete nothing. While the others have a quorum, stop the {noun}, and move \

@@ -42,10 +42,10 @@ pub fn wait_after_start(node: &Node, program: Program) -> Option<Check> {
 
 /// Returns the part of the status that every service has.
 pub fn describe(node: &Node, checks: [Check; 4], stop_requested: bool) -> ManagerStatus {
-    let (status, until) = (node.status(), node.certificate_expiry());
+    let (status, until) = (node.status(), node.internal().certificate_expiry());
     ManagerStatus {
         node_id: status.node_id,
-        name: node.own_member().name,
+        name: node.internal().own_member().name,
         version: raft_core::metric::build().into(),
         cluster_id: id_of_cluster(node),
         term: status.term,
@@ -54,12 +54,12 @@ pub fn describe(node: &Node, checks: [Check; 4], stop_requested: bool) -> Manage
         applied_index: status.applied.index,
         last_log_term: status.last_log.term,
         last_log_index: status.last_log.index,
-        free_bytes: node.free_bytes(),
+        free_bytes: node.internal().free_bytes(),
         clock_unix_ms: unix_ms(),
         certificate_until_unix_s: until.map_or(0, |until| until.as_secs()),
         checks: checks.into(),
         stop_requested,
-        accepts_vote: node.accepts_vote(),
+        accepts_vote: node.internal().accepts_vote(),
         has_caught_up: Some(node.readiness().has_caught_up()),
         ..ManagerStatus::default()
     }
@@ -113,7 +113,7 @@ pub async fn describe_with_rivals(
 
 /// A call on a new connection takes three round trips.
 pub(crate) fn answer_timeout(node: &Node) -> Duration {
-    ANSWER_TIMEOUT.max(node.max_round_trip() * 4)
+    ANSWER_TIMEOUT.max(node.internal().max_round_trip() * 4)
 }
 
 /// Returns the id of the cluster; empty while this node belongs to none.
@@ -129,7 +129,7 @@ pub fn own_identity(node: &Node) -> Caller {
     Caller {
         cluster_id: node.cluster_id().as_bytes().to_vec(),
         node_id: node.status().node_id,
-        incarnation: node.incarnation().to_vec(),
+        incarnation: node.internal().incarnation().to_vec(),
     }
 }
 

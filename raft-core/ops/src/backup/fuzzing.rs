@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use raft_core::offline::join::Moment;
+use raft_core::internal::join::Moment;
 
 use crate::backup::layout::choice::choose;
 use crate::backup::layout::history::History;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::time::UNIX_EPOCH;
 
 use anyhow::{Result, ensure};
-use raft_core::offline::join::Moment;
+use raft_core::internal::join::Moment;
 use serde_json::{Value, json};
 use telegraph_proto::diagnosis::with_causes;
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use raft_core::Config;
-use raft_core::offline::preflight::{certificate_expiry, disk_speed};
+use raft_core::internal::preflight::{certificate_expiry, disk_speed};
 use raft_core_base::disk::{Disk as _, RealDisk};
 use raft_core_net::descriptors;
 

@@ -9,7 +9,7 @@ use futures_util::stream::{self, BoxStream, StreamExt as _};
 use raft_core::Position;
 use raft_core::command::{Handle, Protocol};
 use raft_core::error::SubscriptionError;
-use raft_core::offline::contents::BackupContents;
+use raft_core::internal::contents::BackupContents;
 use serde_json::json;
 use telegraph_proto::admin::JsonChunk;
 use telegraph_proto::diagnosis::with_causes;
@@ -46,7 +46,7 @@ pub fn proposals<P: Protocol>(mut backup: BackupContents, after: Option<Position
             if Some(position) <= after {
                 continue;
             }
-            let line = match P::read_command(entry.version, &entry.payload) {
+            let line = match P::decode_command(entry.version, &entry.payload) {
                 Ok(command) => {
                     json_line::of_command(position, entry.time_unix_ms, command, None::<()>)
                         .unwrap_or_else(|error| unreadable(position, error))

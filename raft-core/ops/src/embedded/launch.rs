@@ -145,7 +145,7 @@ impl Launched {
 
         match failure {
             None => Ok(stopped?),
-            Some(End::Stopped(StopReason::Removed)) if replica.node.is_replaced() => {
+            Some(End::Stopped(StopReason::Removed)) if replica.node.internal().is_replaced() => {
                 let data_dir = replica.data_dir.clone();
                 spawn_blocking(move || (HOOKS.set_aside)(&data_dir)).await??;
                 Err(Replaced.into())

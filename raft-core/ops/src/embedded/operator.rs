@@ -11,7 +11,7 @@ use clap::{Arg, ArgMatches, Command, FromArgMatches, Parser, Subcommand};
 use futures_util::future::BoxFuture;
 use raft_core::command::{Handle, Protocol};
 use raft_core::error::StartError;
-use raft_core::offline::contents::BackupContents;
+use raft_core::internal::contents::BackupContents;
 use raft_core::{Node, NodeBuilder, Position};
 
 use crate::backup::restore::contents::{Content, ReadContent};
@@ -113,7 +113,7 @@ impl Operator {
                 let started = starting.await.map_err(|error| anyhow!(error))?;
                 let node = started.as_ref().clone();
                 trial::applied(&node).await?;
-                let rehearsed = node.rehearse_migrations().await;
+                let rehearsed = node.internal().rehearse_migrations().await;
                 node.halt().await;
                 rehearsed.map_err(|why| anyhow!("the backup loads, but {why}"))?;
                 Ok(None)

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use raft_core::Config;
 use raft_core::command::schema::Types;
-use raft_core::offline::contents::BackupContents;
+use raft_core::internal::contents::BackupContents;
 
 use crate::backup::restore::contents::{Content, ReadContent};
 use crate::backup::restore::reach::Locations;

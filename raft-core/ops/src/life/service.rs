@@ -96,7 +96,9 @@ impl<S: Served> Admin<S> {
 
         let node = &served.life().node;
         let caller = caller.filter(|caller| caller.cluster_id == node.cluster_id().as_bytes());
-        if self.is_for_owner || caller.is_some_and(|it| node.knows(it.node_id, &it.incarnation)) {
+        if self.is_for_owner
+            || caller.is_some_and(|it| node.internal().knows(it.node_id, &it.incarnation))
+        {
             return Ok(served);
         }
         if caller.is_some_and(|it| node.members().removed.contains(&it.node_id)) {

@@ -16,7 +16,7 @@ pub(crate) async fn report_readiness(manager: &Manager) -> Infallible {
     // A fenced manager never gets ready, but it votes, so the next one may restart.
     let node = manager.node();
     let votes_fenced = async {
-        while !(node.is_fenced() && node.reaches_leader()) {
+        while !(node.internal().is_fenced() && node.internal().reaches_leader()) {
             tokio::time::sleep(FENCE_PAUSE).await;
         }
     };

@@ -75,11 +75,11 @@ impl Protocol for Store {
 
     // Version 1 of this ledger proposed a bare `Posting`. These two methods keep its logs readable,
     // and let it run beside this version. A new service needs neither.
-    fn read_command(version: u32, bytes: &[u8]) -> Result<Command, Undecodable> {
+    fn decode_command(version: u32, bytes: &[u8]) -> Result<Command, Undecodable> {
         if version == 1 { codec::decode(bytes).map(Command::Post) } else { codec::decode(bytes) }
     }
 
-    fn write_command(version: u32, command: &Command) -> Result<Option<Vec<u8>>, Unencodable> {
+    fn encode_command(version: u32, command: &Command) -> Result<Option<Vec<u8>>, Unencodable> {
         let Command::Post(posting) = command;
         (version == 1).then(|| codec::encode(posting)).transpose()
     }

@@ -9,8 +9,8 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use raft_core::Position;
-use raft_core::offline::contents::CLOCK_TERM_MIN;
-use raft_core::offline::join::{Moment, Point};
+use raft_core::internal::contents::CLOCK_TERM_MIN;
+use raft_core::internal::join::{Moment, Point};
 
 use crate::clock::stamp;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use futures_util::future::try_join_all;
-use raft_core::offline::join::Moment;
+use raft_core::internal::join::Moment;
 use tokio::task::spawn_blocking;
 
 use crate::backup::layout::history::History;
@@ -229,7 +229,7 @@ mod tests {
     use std::fs;
 
     use raft_core::Position;
-    use raft_core::offline::join::Point;
+    use raft_core::internal::join::Point;
     use tempfile::TempDir;
 
     use super::*;

@@ -90,7 +90,8 @@ pub(in crate::backup) fn is_mark(text: &str) -> bool {
 /// Returns the marks of this node and the other members.
 pub(crate) fn marks(node: &Node) -> BTreeSet<String> {
     let members = node.members();
-    let incarnations = members.iter().filter_map(|it| it.incarnation).chain([node.incarnation()]);
+    let incarnations =
+        members.iter().filter_map(|it| it.incarnation).chain([node.internal().incarnation()]);
     marks_of(node.cluster_id(), incarnations)
 }
 

@@ -8,7 +8,7 @@ use std::io::{self, BufRead, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
-use raft_core::offline::join::Moment;
+use raft_core::internal::join::Moment;
 use raft_core_base::disk::{Disk as _, RealDisk};
 use tempfile::NamedTempFile;
 use tokio::task::spawn_blocking;

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use raft_core::internal::contents::{BackupContents, BackupOrigin};
 use raft_core::offline::backup::{BackupSummary, verify_backup};
-use raft_core::offline::contents::{BackupContents, BackupOrigin};
 
 use crate::backup::store::directory::{backups_below, backups_beside};
 use crate::clock::utc;

@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 
 use chrono::DateTime;
 use clap::Args;
-use raft_core::offline::join::{Moment, Point};
+use raft_core::internal::join::{Moment, Point};
 
 use crate::clock::stamp;
 

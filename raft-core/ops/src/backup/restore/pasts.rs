@@ -12,8 +12,8 @@ use std::mem;
 use std::num::NonZeroUsize;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use raft_core::offline::digest::{EntryDigest, PieceDigest};
-use raft_core::offline::join::Moment;
+use raft_core::internal::digest::{EntryDigest, PieceDigest};
+use raft_core::internal::join::Moment;
 use tokio::task::spawn_blocking;
 
 use crate::backup::layout::names::BackupName;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 use futures_util::stream::{self, StreamExt as _};
 use raft_core::Position;
-use raft_core::offline::join::{Join, Moment, Point, Reached};
+use raft_core::internal::join::{Join, Moment, Point, Reached};
 use tokio::task::spawn_blocking;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use raft_core::Position;
-use raft_core::offline::contents::BackupOrigin;
+use raft_core::internal::contents::BackupOrigin;
 use raft_core::offline::identity::DirectoryIdentity;
 use tokio::time::timeout;
 

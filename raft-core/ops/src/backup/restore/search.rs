@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use raft_core::Position;
-use raft_core::offline::contents::BackupOrigin;
-use raft_core::offline::join::{Moment, Point};
+use raft_core::internal::contents::BackupOrigin;
+use raft_core::internal::join::{Moment, Point};
 use tokio::task::spawn_blocking;
 
 use crate::backup::layout::choice::{

@@ -65,7 +65,9 @@ pub async fn run<T, F: Future<Output = Result<T>>>(
     let backup = backup.to_owned();
     spawn_blocking(move || restore(&backup, &copy)).await??;
 
-    let builder = NodeBuilder::from(config).no_timers().keep_reply_bytes(ALL);
+    let builder = NodeBuilder::from(config)
+        .configure(|config| config.internal.no_timers = true)
+        .keep_reply_bytes(ALL);
     tokio::select! {
         done = Box::pin(work(Trial { builder, directory: scratch.path().into() })) => done,
         () = signals.stop() => bail!("the command was interrupted, so its output is incomplete"),

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use raft_core::Node;
-use raft_core::command::support::program_checksum;
+use raft_core::internal::program_checksum;
 use raft_core::membership::Role;
 use raft_core_base::disk::{Disk as _, RealDisk, Replacement};
 use rustix::fs::statvfs;
@@ -205,7 +205,8 @@ impl Archive {
         self.check_encryption()?;
         let Some(mut history) = history else {
             let waited = self.findings().due_since.get_or_insert_with(Instant::now).elapsed();
-            let why = if node.is_fenced() { "by a fenced node" } else { "without a quorum" };
+            let why =
+                if node.internal().is_fenced() { "by a fenced node" } else { "without a quorum" };
             ensure!(requests.is_empty(), "no current backup can be made {why}");
             return Ok(self.quorum_pause(waited).max(FORMATION_PAUSE));
         };

@@ -201,14 +201,16 @@ impl LogArchive {
     fn after_begun_backup(&self) -> Option<Cursor> {
         let BackupName { history, last, time_unix_ms, .. } =
             self.archive.findings().begun.clone()?;
-        self.node.applied_bytes_after(last)?;
+        self.node.internal().applied_bytes_after(last)?;
         Some(Cursor { history, last, time_unix_ms, chains: Vec::new() })
     }
 
     /// Returns the end of the first chain that this node's log continues, which also fills gaps.
     fn find_end(&self, history: &History) -> Option<Cursor> {
         let chains = history.listed_chains();
-        let end = *chains.iter().find(|it| self.node.applied_bytes_after(it.last).is_some())?;
+        let end = *chains
+            .iter()
+            .find(|it| self.node.internal().applied_bytes_after(it.last).is_some())?;
         Some(Cursor {
             history: history.id.clone(),
             last: end.last,
@@ -278,7 +280,8 @@ impl LogArchive {
         };
 
         let is_closed = self.archive.findings().closed.contains(&cursor.history);
-        let Some(waiting) = self.node.applied_bytes_after(cursor.last).filter(|_| !is_closed)
+        let Some(waiting) =
+            self.node.internal().applied_bytes_after(cursor.last).filter(|_| !is_closed)
         else {
             self.doubt_beyond(0);
             self.lister.restart();
@@ -332,10 +335,11 @@ impl LogArchive {
 
     async fn store_piece(&mut self, cursor: &mut Cursor) -> Result<()> {
         // Its entries are right, but its replies would make a correct replay look wrong.
-        ensure!(!self.node.is_fenced(), ReadError::Fenced);
+        ensure!(!self.node.internal().is_fenced(), ReadError::Fenced);
         self.archive.check_encryption()?;
         self.archive.check_room()?;
-        let (piece, time_unix_ms) = self.node.begin_piece(cursor.last, PIECE_BYTES).await?;
+        let (piece, time_unix_ms) =
+            self.node.internal().begin_piece(cursor.last, PIECE_BYTES).await?;
 
         // The cursor may have the time of a backup. Listings rely on names never being later than
         // those that follow.

@@ -20,7 +20,7 @@ use crate::backup::store::Store;
 
 /// Notes where the log ends, before new writes can take it beyond the archive.
 pub(super) fn note_start(shared: &Shared, node: &Node) {
-    shared.findings().sole_start = is_alone(node).then(|| node.last_log_index());
+    shared.findings().sole_start = is_alone(node).then(|| node.internal().last_log_index());
 }
 
 /// Tells the operator what to do about a closed history.
@@ -125,7 +125,7 @@ async fn differs(history: &History, shared: &Shared, node: &Node) -> Option<bool
     let piece = history.pieces.iter().max_by_key(|it| (it.last, it.time_unix_ms));
     let piece = piece.map(|it| (it.after, it.last, it.time_unix_ms));
     Some(backup.into_iter().chain(piece).any(|(after, last, time_unix_ms)| {
-        node.end_of_range(after, last, committed).is_some_and(|(own, own_unix_ms)| {
+        node.internal().end_of_range(after, last, committed).is_some_and(|(own, own_unix_ms)| {
             own != last || own_unix_ms.is_some_and(|own| own / 1000 != time_unix_ms / 1000)
         })
     }))

@@ -201,7 +201,7 @@ pub(super) async fn begin(
     node: &Node,
     report: impl Fn(Notice<'_>),
 ) -> Result<PendingBackup, String> {
-    if node.is_fenced() {
+    if node.internal().is_fenced() {
         return Err(ReadError::Fenced.to_string());
     }
     let backup = Box::pin(node.begin_fresh_backup(READ_TIMEOUT)).await;
@@ -238,7 +238,8 @@ fn backups_in(
         let file = (path.clone(), metadata.modified()?);
         if begun.is_some() {
             let is_abandoned = file.1.elapsed().is_ok_and(|age| age > ABANDONED_AFTER);
-            let is_own = || metadata.len() == 0 || node.owns_backup(&path).unwrap_or(false);
+            let is_own =
+                || metadata.len() == 0 || node.internal().owns_backup(&path).unwrap_or(false);
             if is_abandoned && metadata.is_file() && is_own() {
                 fs::remove_file(path)?;
             }
@@ -263,7 +264,7 @@ fn check(path: &Path, metadata: &fs::Metadata, node: &Node) -> Result<(), String
     if !metadata.is_file() {
         return Err("it is not an ordinary file".into());
     }
-    if !node.owns_backup(path).map_err(|error| error.to_string())? {
+    if !node.internal().owns_backup(path).map_err(|error| error.to_string())? {
         return Err(
             "it is a backup of another cluster, or of members that have all been replaced".into()
         );
