@@ -100,6 +100,13 @@ impl InFlight {
         Some(Permit { of: Arc::clone(self), bytes, stage: Stage::Admitted })
     }
 
+    /// Returns whether more than three quarters of a limit are taken.
+    pub(crate) fn is_crowded(&self) -> bool {
+        let Load { commands, bytes } = self.load();
+        let limit = self.limit;
+        commands > limit.commands - limit.commands / 4 || bytes > limit.bytes - limit.bytes / 4
+    }
+
     pub(crate) fn load(&self) -> Load {
         self.lock().admitted
     }

@@ -14,11 +14,16 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
 
-/// Room that each stream has for itself, in bytes. The largest reply fits, whatever others do.
+/// Room that the stream of each member has for itself, in bytes. The largest reply fits, whatever
+/// others do.
 const OWN_BYTES: usize = 16 << 20;
 
-/// Further room that all streams of a node share, in bytes.
-const SHARED_BYTES: usize = 256 << 20;
+/// Room that all streams of a node share, in bytes.
+const SHARED_BYTES: usize = 128 << 20;
+
+/// Part of that which one remote client may take. Clients have no room of their own, because there
+/// can be thousands.
+const CLIENT_BYTES: usize = SHARED_BYTES / 4;
 
 /// The room that the streams of a node share.
 #[derive(Debug)]
@@ -27,14 +32,17 @@ pub(crate) struct Outboxes(Arc<Semaphore>);
 /// The room for the unsent replies of one stream.
 #[derive(Debug)]
 pub(crate) struct Outbox {
+    /// A member's own room, or a client's part of the shared one.
     own: Arc<Semaphore>,
     shared: Arc<Semaphore>,
+    is_member: bool,
 }
 
 /// A reply that takes room until it is dropped.
 struct Unsent {
     reply: Bytes,
     _room: OwnedSemaphorePermit,
+    _part: Option<OwnedSemaphorePermit>,
 }
 
 impl Outboxes {
@@ -42,8 +50,9 @@ impl Outboxes {
         Outboxes(Arc::new(Semaphore::new(SHARED_BYTES)))
     }
 
-    pub(crate) fn open(&self) -> Arc<Outbox> {
-        Arc::new(Outbox { own: Arc::new(Semaphore::new(OWN_BYTES)), shared: Arc::clone(&self.0) })
+    pub(crate) fn open(&self, is_member: bool) -> Arc<Outbox> {
+        let own = Semaphore::new(if is_member { OWN_BYTES } else { CLIENT_BYTES });
+        Arc::new(Outbox { own: Arc::new(own), shared: Arc::clone(&self.0), is_member })
     }
 }
 
@@ -76,8 +85,11 @@ impl Outbox {
 
         let bytes = u32::try_from(reply.len()).ok()?;
         let take = |room: &Arc<Semaphore>| Arc::clone(room).try_acquire_many_owned(bytes).ok();
-        let room = take(&self.own).or_else(|| take(&self.shared))?;
-        Some(Bytes::from_owner(Unsent { reply, _room: room }))
+        let (room, part) = match self.is_member {
+            true => (take(&self.own).or_else(|| take(&self.shared))?, None),
+            false => (take(&self.shared)?, Some(take(&self.own)?)),
+        };
+        Some(Bytes::from_owner(Unsent { reply, _room: room, _part: part }))
     }
 }
 
@@ -97,7 +109,7 @@ mod tests {
     #[test]
     fn a_caller_that_reads_nothing_takes_bounded_room_and_leaves_others_their_own() {
         let outboxes = Outboxes::new();
-        let deaf = outboxes.open();
+        let deaf = outboxes.open(true);
         let large = Bytes::from(vec![0; 4 << 20]);
         let admit = |outbox: &Outbox| outbox.admit(AT, ProposalOutcome::Applied(large.clone()));
         let is_kept = |outcome: &ProposalOutcome| matches!(outcome, ProposalOutcome::Applied(_));
@@ -108,14 +120,32 @@ mod tests {
         assert_eq!(unread[399], ProposalOutcome::ReplyNotKept(AT));
 
         assert!(is_kept(&deaf.admit(AT, ProposalOutcome::Applied("small".into()))));
-        assert!(is_kept(&admit(&outboxes.open())));
+        assert!(is_kept(&admit(&outboxes.open(true))));
         drop(unread);
         assert!(is_kept(&admit(&deaf)));
     }
 
     #[test]
+    fn any_number_of_clients_take_only_the_shared_room_and_one_leaves_some_to_others() {
+        let outboxes = Outboxes::new();
+        let large = Bytes::from(vec![0; 4 << 20]);
+        let admit = |outbox: &Outbox| outbox.admit(AT, ProposalOutcome::Applied(large.clone()));
+        let kept_bytes = |all: &[ProposalOutcome]| {
+            all.iter().filter(|it| matches!(it, ProposalOutcome::Applied(_))).count() * large.len()
+        };
+
+        let deaf = outboxes.open(false);
+        let of_one = Vec::from_iter((0..400).map(|_| admit(&deaf)));
+        assert_eq!(kept_bytes(&of_one), CLIENT_BYTES);
+
+        let of_many = Vec::from_iter((0..400).map(|_| admit(&outboxes.open(false))));
+        assert_eq!(kept_bytes(&of_many), SHARED_BYTES - CLIENT_BYTES);
+        assert_eq!(kept_bytes(&[admit(&outboxes.open(true))]), large.len());
+    }
+
+    #[test]
     fn another_request_under_a_used_key_is_not_told_that_it_was_applied() {
-        let outbox = Outboxes::new().open();
+        let outbox = Outboxes::new().open(true);
         let huge = Bytes::from(vec![0; REPLY_BYTES + 1]);
         let admit = |request| outbox.admit(AT, ProposalOutcome::Compared(request, huge.clone()));
         let first = Position { term: 1, index: 2 };

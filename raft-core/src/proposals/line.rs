@@ -5,7 +5,7 @@
 //!
 //! A command that has waited for half of its time is refused. It was never proposed, so that is a
 //! certain failure. The limits of `in_flight.rs` include the waiting commands, and so bound the
-//! line.
+//! line. Their last quarter is kept for the first lane.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,6 +67,10 @@ impl Waiter {
         let refused_at = now + timeout / 2;
         let (caller, next) = oneshot::channel();
         (Waiter { offer, permit, caller, lane, refused_at }, Pending::Waiting(next))
+    }
+
+    pub(crate) fn is_patient(&self) -> bool {
+        self.lane > 0
     }
 
     fn refuse(self, answer: ProposalResult) {

@@ -224,6 +224,9 @@ impl Proposer {
         // The opening of a session is no work for the state machine, so it need not wait.
         if is_application && !permit.enter(offer.deadline, &self.engine) {
             let (waiter, pending) = Waiter::new(offer, permit);
+            if waiter.is_patient() && self.in_flight.is_crowded() {
+                return Pending::Answered(Ok(Err(ProposeError::Overloaded)));
+            }
             // If the node has stopped, the caller learns that from the dropped waiter.
             let _ = self.line.send(waiter);
             return pending;

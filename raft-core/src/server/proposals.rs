@@ -8,7 +8,7 @@ use futures_util::future::OptionFuture;
 use futures_util::stream::{self, Stream, StreamExt as _};
 use prost::Message as _;
 use raft_core_wire::error::ProposeError;
-use raft_core_wire::limits::REPLY_BYTES;
+use raft_core_wire::limits::{REPLY_BYTES, SESSION_REPLY_BYTES};
 use raft_core_wire::member::NodeId;
 use raft_core_wire::rpc::propose_stream::{MESSAGE_COMMANDS, WINDOW};
 use raft_core_wire::rpc::reply::write_reply;
@@ -49,6 +49,9 @@ const SIGN_INTERVAL: Duration = Duration::from_millis(500);
 struct ProposalStream<R> {
     proposer: Arc<Proposer>,
     outbox: Arc<Outbox>,
+    /// The large replies of the last message. They keep their room in the outbox while their copy
+    /// waits in the connection, which asks for the next message only afterwards.
+    unsent: Vec<TaggedReply>,
     requests: R,
     /// Whether the caller has sent its last message.
     has_ended: bool,
@@ -90,7 +93,8 @@ impl Service {
         let requests = requests.map(move |request| service.admit_commands(at, request?));
         let proposals = ProposalStream {
             proposer: Arc::clone(&self.proposer),
-            outbox: self.proposer.outboxes.open(),
+            outbox: self.proposer.outboxes.open(at.has_member_rights),
+            unsent: Vec::new(),
             requests,
             has_ended: false,
             pending: VecDeque::new(),
@@ -129,6 +133,7 @@ where
     /// `None` when all commands are answered and no more can arrive. A message without replies is
     /// a sign of life.
     async fn next(&mut self) -> Option<Result<ProposeStreamReply, Status>> {
+        self.unsent.clear();
         loop {
             let has_room = self.pending.len() < WINDOW;
             let waits = !self.pending.is_empty();
@@ -155,6 +160,8 @@ where
                 else => return None,
             };
             if !replies.is_empty() {
+                let large = replies.iter().filter(|it| it.encoded_len() > SESSION_REPLY_BYTES);
+                self.unsent.extend(large.cloned());
                 return Some(Ok(ProposeStreamReply { replies }));
             }
         }

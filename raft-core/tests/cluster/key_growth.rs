@@ -12,7 +12,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const DEFAULT_KEYS: u64 = 131_072;
 
 /// Number of young keys at which the default table grows.
-const SCARCE: u64 = DEFAULT_KEYS / 4 * 3;
+const SCARCE: u64 = DEFAULT_KEYS / 16 * 15;
 
 /// Starts a cluster whose table has that many keys, which stay young for 20 seconds.
 async fn with_keys(count: u64) -> Cluster {

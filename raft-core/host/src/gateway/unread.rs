@@ -11,8 +11,8 @@ use crate::gateway::problem::{Kind, Problem};
 /// Size of a place, in bytes.
 const PLACE_BYTES: u64 = 128 << 10;
 
-/// Number of places: 256 MiB.
-pub(super) const PLACES: usize = 2048;
+/// Number of places: 128 MiB.
+pub(super) const PLACES: usize = 1024;
 
 /// Size up to which an answer takes no place, in bytes, so that it never depends on others.
 const SMALL_BYTES: u64 = 64 << 10;

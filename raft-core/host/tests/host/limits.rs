@@ -52,7 +52,7 @@ async fn large_answers_that_are_not_read_give_way_to_one_that_is() {
     let site = Site::new("memory");
     let node = site.dev("").await;
     let mut unread = Vec::new();
-    for _ in 0..4 {
+    for _ in 0..2 {
         unread.push(node.get("/large").send().await.unwrap().error_for_status().unwrap());
     }
     node.add("small answers need no room").await;

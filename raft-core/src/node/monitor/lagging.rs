@@ -20,6 +20,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::config::Config;
 use crate::consensus::Engine;
+use crate::node::monitor::preference;
 use crate::types::status::{Role, Status};
 
 /// Interval at which a leader compares itself with the others, as often as they do with it.
@@ -40,6 +41,8 @@ pub(super) struct LagWatch {
     engine: Engine,
     status: watch::Receiver<Status>,
     patience: Duration,
+    /// The lag up to which a member with a higher priority is handed the lead.
+    favoured_lag: Duration,
     pause: Duration,
     last_transfer: Option<Instant>,
     /// Last term that this node has led, and since when.
@@ -55,6 +58,7 @@ impl LagWatch {
             engine,
             status,
             patience: PATIENCE.max(config.election_timeout_min),
+            favoured_lag: preference::interval(config),
             pause: config.election_timeout_max * PAUSE_TIMEOUTS,
             last_transfer: None,
             term: 0,
@@ -104,7 +108,7 @@ impl LagWatch {
         let candidates = self.candidates();
         let is_contested = candidates.iter().any(|id| lead_of(id).is_some());
         let successor = candidates.into_iter().find(|id| {
-            lead_of(id).is_some_and(|(_, since)| since.elapsed() >= self.patience)
+            lead_of(id).is_some_and(|(_, since)| since.elapsed() >= self.patience_with(*id))
                 || self.is_far_ahead(*id, applied)
         });
 
@@ -115,6 +119,14 @@ impl LagWatch {
         } else if has_heard_quorum && !is_contested {
             self.engine.keep_leadership(self.term);
         }
+    }
+
+    /// Returns the time that a new leader gets to draw level with a voter. A favourite would
+    /// otherwise return the lead that it has just been given.
+    fn patience_with(&self, voter: NodeId) -> Duration {
+        let metrics = &self.engine.observer().metrics;
+        let outranks = metrics.leader_priority.get() > metrics.peer(voter).leader_priority.get();
+        if outranks { self.patience.max(self.favoured_lag) } else { self.patience }
     }
 
     async fn look(&mut self, applied: u64) {

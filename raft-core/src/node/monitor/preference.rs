@@ -24,9 +24,14 @@ const WAIT_MAX: Duration = Duration::from_secs(3600);
 /// longest wait, or a member that never takes over would begin anew.
 const MEMORY: Duration = WAIT_MAX.saturating_mul(2);
 
+/// Returns the time between two looks, by which a favourite may be behind.
+pub(super) fn interval(config: &Config) -> Duration {
+    config.election_timeout_max * TIMEOUTS_PER_LOOK
+}
+
 /// Runs until the node has stopped.
 pub(super) async fn run(engine: Engine, config: Config) {
-    let interval = config.election_timeout_max * TIMEOUTS_PER_LOOK;
+    let interval = interval(&config);
     let mut waits = Waits { first: config.promote_after.max(interval), ..Waits::default() };
     let mut summary = engine.summary();
     while summary.wait_for(|summary| summary.role == Role::Leader).await.is_ok() {

@@ -230,6 +230,20 @@ async fn a_patient_writer_delays_neither_reads_nor_the_writes_of_others() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_patient_writer_leaves_places_in_a_full_line_to_others() {
+    let cluster = Narrow::with_pending(80).await;
+    let patient = Caller::new(&cluster.leader(), Kind::Plain, 60 * SECOND).await;
+    let other = Caller::new(&cluster.follower(), Kind::Plain, USUAL).await;
+    Tally::of(patient.burst(5, HEAVY)).await;
+
+    let backlog = patient.burst(200, HEAVY);
+    sleep(SECOND / 100).await;
+    assert_eq!(Tally::of(other.burst(5, LIGHT)).await.counts(), [5, 0, 0, 0]);
+    let [applied, refused, ..] = Tally::of(backlog).await.counts();
+    assert!(refused > 0 && applied + refused == 200, "{applied} and {refused}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_patient_writer_gets_its_turn_among_hasty_ones() {
     let cluster = Narrow::start().await;
     let patient = Caller::new(&cluster.leader(), Kind::Plain, 20 * SECOND).await;

@@ -28,7 +28,7 @@ fn an_overloaded_leader_refuses_a_release_for_certain_and_keys_pass_in_both_dire
         .data_dir(root.path().join("own"))
         .listen(members.raft[2].parse::<SocketAddr>().unwrap())
         .members((1..).zip(members.raft.clone()).map(|(id, at)| Member::new(id, at)))
-        .configure(|config| config.fit_round_trip(Duration::from_millis(700)))
+        .configure(|config| config.fit_round_trip(Duration::from_millis(2500)))
         .allow_plaintext();
     let runtime = Runtime::new().unwrap();
     let own = runtime.block_on(builder.start::<Ledger>()).unwrap();
@@ -53,7 +53,7 @@ fn an_overloaded_leader_refuses_a_release_for_certain_and_keys_pass_in_both_dire
         runtime.block_on(add(first)).unwrap();
         let logged = own.node().applied().index;
         let backlog = Vec::from_iter((first + 1..=first + 100).map(add));
-        let is_logged = || own.node().status().last_log.index >= logged + 90;
+        let is_logged = || own.node().status().last_log.index >= logged + 45;
         eventually("the backlog", || is_logged().then_some(()));
 
         let answer = members.instruct_once(1, &format!("add {}", first + 500));

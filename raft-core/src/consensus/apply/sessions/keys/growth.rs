@@ -40,7 +40,7 @@ pub(crate) struct Usage {
     pub(crate) keys: u32,
     /// Number of keys that fit into memory, if their replies are like those in the table.
     fitting: u64,
-    /// Log time until which young keys take three quarters of the present room.
+    /// Log time until which young keys take nearly all of the present room.
     scarce_until: u64,
     /// Log time until which young keys would take half of the default room.
     busy_until: u64,
@@ -62,7 +62,11 @@ pub(crate) fn is_grown(KeyLimits { keys, keep_seconds }: KeyLimits) -> bool {
 impl Keys {
     /// Returns `None` if an operator has set the limits, or if the default ones suffice.
     pub(crate) fn usage(&self, log_time_ms: u64) -> Option<Usage> {
-        let scarce_until = self.scarce_until();
+        // A grown table drops older keys that the default one keeps, so that grows at the last moment.
+        let scarce_until = match self.limits == DEFAULT_LIMITS {
+            true => self.young_until(DEFAULT_LIMITS.keys - DEFAULT_LIMITS.keys / 16),
+            false => self.scarce_until(),
+        };
         let is_outgrown = self.limits == DEFAULT_LIMITS && log_time_ms < scarce_until;
         let may_change = self.outages_ms.is_some() && (is_outgrown || is_grown(self.limits));
         may_change.then(|| {
