@@ -19,22 +19,18 @@ use clap::error::ContextKind;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use raft_core::error::{StartError, StopReason};
-use raft_core_base::input::any_case;
-use raft_core_ops::admin::query::is_unreachable;
-use raft_core_ops::cli::variables;
-use raft_core_ops::commands::{self, BACKUPS_PATH};
-use telegraph_service::operator::particulars::{MANAGER, load};
-use telegraph_service::probe::ProbeError;
-use telegraph_service::{ManagerError, troubleshooting};
+use raft_core_ops::internal::commands::certs::CertsCommand;
+use raft_core_ops::internal::commands::target::Target;
+use raft_core_ops::internal::exit::{self, MUST_NOT_START, UNREACHABLE, WRONG_SETTINGS};
+use raft_core_ops::internal::{commands, sources};
+use telegraph_service::ManagerError;
+use telegraph_service::internal::operator::particulars::{MANAGER, load};
+use telegraph_service::internal::probe::ProbeError;
+use telegraph_service::internal::{LOST_DATA, troubleshooting};
 
 use crate::print;
-use crate::settings::args::{DestinationArgs, SocketArgs};
-use crate::settings::file::SettingsError;
-
-/// Exit code by which a supervisor knows that restarting the manager cannot help.
-const MUST_NOT_START: u8 = 4;
-/// Exit code when no manager answers, or the server that answers is not a manager.
-const UNREACHABLE: u8 = 69;
+use crate::settings::PREFIX;
+use crate::settings::args::DestinationArgs;
 
 const EXAMPLES: &str = "Examples:
   telegraph-manager serve --dev                      # try a temporary manager
@@ -67,50 +63,29 @@ const SERVE_EXAMPLES: &str = "Examples:
 /// over the file.
 #[derive(Debug, Parser)]
 #[command(name = "telegraph-manager", version = raft_core::metric::build())]
-#[command(before_help = EXAMPLES, mut_subcommand("backups", with_backup_dir))]
-#[command(mut_subcommand("backup", with_recipients))]
-pub(crate) struct Program {
+#[command(before_help = EXAMPLES)]
+struct Program {
     #[command(subcommand)]
     command: Command,
 }
 
-impl Program {
-    /// Parses the arguments of this process. Exits if they are wrong or ask for help, including
-    /// help about `help` itself.
-    pub(crate) fn read() -> Self {
-        let command = || any_case(Self::command());
-        let matches = command().try_get_matches().unwrap_or_else(|error| {
-            let unknown = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);
-            if !unknown.is_some_and(|word| HELP.contains(&word.as_str())) {
-                error.exit();
-            }
-            let words = std::env::args_os();
-            command().get_matches_from(words.filter(|word| !HELP.iter().any(|flag| word == flag)))
-        });
-        // The others are often called by scripts, which have further variables of their own.
-        if let Some(("serve" | "doctor" | "backup", flags)) = matches.subcommand()
-            && !matches!(flags.try_get_one("json"), Ok(Some(&true)))
-        {
-            variables::warn_of_typos("telegraph-manager", "TELEGRAPH_", &variables_of(&command()));
-        }
-        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+/// Returns the commands as the help shows them.
+fn described() -> clap::Command {
+    sources::described(Program::command(), PREFIX)
+}
+
+/// Parses the arguments of this process. The error may ask for help, including help about `help`
+/// itself.
+fn parse() -> anyhow::Result<ArgMatches> {
+    let mut words = Vec::from_iter(std::env::args_os().skip(1));
+    let parsed = sources::parse(Program::command(), PREFIX, &words);
+    let usage = parsed.as_ref().err().and_then(|error| error.downcast_ref::<clap::Error>());
+    let unknown = usage.and_then(|error| error.get(ContextKind::InvalidSubcommand));
+    if !unknown.is_some_and(|word| HELP.contains(&word.to_string().as_str())) {
+        return parsed;
     }
-}
-
-fn variables_of(command: &clap::Command) -> Vec<String> {
-    let own = command.get_arguments().filter_map(|it| Some(it.get_env()?.to_str()?.to_owned()));
-    own.chain(command.get_subcommands().flat_map(variables_of)).collect()
-}
-
-fn with_backup_dir(backups: clap::Command) -> clap::Command {
-    let names = ["TELEGRAPH_BACKUP_DIR", "TELEGRAPH_BACKUP_URL"];
-    let set =
-        names.into_iter().find(|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()));
-    backups.mut_arg(BACKUPS_PATH, |path| path.env(set.unwrap_or(names[0])))
-}
-
-fn with_recipients(backup: clap::Command) -> clap::Command {
-    backup.mut_arg("backup_recipients", |keys| keys.env("TELEGRAPH_BACKUP_RECIPIENTS"))
+    words.retain(|word| !HELP.iter().any(|flag| word == flag));
+    sources::parse(Program::command(), PREFIX, &words)
 }
 
 const HELP: [&str; 2] = ["--help", "-h"];
@@ -122,18 +97,9 @@ enum Command {
     Serve(Box<serve::ServeArgs>),
     /// Create and inspect certificates.
     #[command(subcommand)]
-    Certs(certs::CertsCommand),
+    Certs(CertsCommand<certs::RelayKeyArgs>),
     /// Exit with 0 when a manager is ready (or, with --live, alive), with 3 when it is not.
-    Health {
-        #[command(flatten)]
-        query: status::QueryArgs,
-        /// Check only whether the process answers. Use this for a container's health check.
-        #[arg(long)]
-        live: bool,
-        /// Print one JSON object.
-        #[arg(long)]
-        json: bool,
-    },
+    Health(status::HealthArgs),
     /// Show the state of all managers of a cluster.
     Status(status::StatusArgs),
     /// Check for common problems: certificate, disk, ports, names, leader, latency, clocks, limits,
@@ -155,13 +121,13 @@ enum Command {
     #[command(subcommand)]
     Upgrade(roster::UpgradeCommand),
     #[command(flatten)]
-    Common(commands::Command<SocketArgs, DestinationArgs>),
+    Common(commands::Command<DestinationArgs>),
     /// List, disable and delete users' accounts, and invite people.
     #[command(subcommand)]
     Account(account::AccountCommand),
     /// Compact a running manager's account database (the view) to free disk space. Managers do this
     /// by themselves when it is worth it.
-    Compact(SocketArgs),
+    Compact(Target),
     /// Steps of the deployment scripts, whose image has no other program.
     #[command(subcommand, hide = true)]
     Volume(volume::VolumeCommand),
@@ -180,14 +146,21 @@ enum Command {
     },
 }
 
-/// Runs a command.
-pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
-    match program.command {
+/// Runs the command that the arguments of this process name.
+pub(crate) async fn run() -> anyhow::Result<ExitCode> {
+    let all = parse()?;
+    // The arguments of the innermost command know their sources.
+    let mut given = &all;
+    while let Some((_, inner)) = given.subcommand() {
+        given = inner;
+    }
+
+    match Program::from_arg_matches(&all)?.command {
         Command::Serve(args) => serve::run(*args).await,
         Command::Certs(command) => certs::run(command),
-        Command::Health { query, live, json } => status::health(&query, live, json).await,
-        Command::Status(args) => status::status(&args).await,
-        Command::Doctor { target, json } => doctor::run(target.settings.read()?, json).await,
+        Command::Health(args) => status::health(&args, given).await,
+        Command::Status(args) => status::status(&args, given).await,
+        Command::Doctor { target, json } => doctor::run(&target.settings, json).await,
         Command::Member(command) => member::run(command).await,
         Command::Roster(command) => Box::pin(roster::run(command)).await,
         Command::Upgrade(command) => roster::upgrade(command).await,
@@ -195,59 +168,50 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Account(command) => account::run(command).await,
         Command::Compact(socket) => compact::run(&socket).await,
         Command::Volume(command) => Box::pin(volume::run(command)).await,
-        Command::Config(command) => Ok(config::run(command, &innermost_arguments())?),
+        Command::Config(command) => Ok(config::run(command, given)?),
         Command::Completions { shell } => {
             let mut script = Vec::new();
-            clap_complete::generate(
-                shell,
-                &mut Program::command(),
-                "telegraph-manager",
-                &mut script,
-            );
+            clap_complete::generate(shell, &mut described(), "telegraph-manager", &mut script);
             print::line(&String::from_utf8_lossy(&script));
             Ok(ExitCode::SUCCESS)
         }
         Command::Man { dir } => {
             let written = std::fs::create_dir_all(&dir)
-                .and_then(|()| clap_mangen::generate_to(Program::command(), &dir));
+                .and_then(|()| clap_mangen::generate_to(described(), &dir));
             written.with_context(|| dir.display().to_string())?;
             Ok(ExitCode::SUCCESS)
         }
     }
 }
 
-/// Returns the arguments of the innermost command of this process, with their sources.
-fn innermost_arguments() -> ArgMatches {
-    let mut arguments = any_case(Program::command()).get_matches();
-    while let Some((_, inner)) = arguments.remove_subcommand() {
-        arguments = inner;
+/// Prints the error that ends the program, and returns its exit code.
+pub(crate) fn report(error: &anyhow::Error) -> ExitCode {
+    if let Some(usage) = error.downcast_ref::<clap::Error>() {
+        usage.exit();
     }
-    arguments
+    print::error(error, advice(error));
+    exit_code(error).into()
 }
 
 /// Returns advice that the error itself does not contain, if there is any.
-pub(crate) fn advice(error: &anyhow::Error) -> Option<&'static str> {
-    let error = error.downcast_ref::<ManagerError>()?;
-    if matches!(error, ManagerError::Stopped(StopReason::Removed)) {
-        return Some(troubleshooting::REMOVED);
+fn advice(error: &anyhow::Error) -> Option<&'static str> {
+    if let Some(reason) = error.downcast_ref::<StopReason>() {
+        return match reason {
+            StopReason::Removed => Some(troubleshooting::REMOVED),
+            _ => reason.is_final().then_some(LOST_DATA),
+        };
     }
+    let error = error.downcast_ref::<ManagerError>()?;
     let lost = matches!(error, ManagerError::Start(StartError::Damaged(_))) || error.is_final();
-    lost.then_some(troubleshooting::LOST_DATA)
+    lost.then_some(LOST_DATA)
 }
 
-/// Returns the exit code for an error.
-pub(crate) fn exit_code(error: &anyhow::Error) -> ExitCode {
-    if error.is::<SettingsError>() {
-        return ExitCode::from(2);
-    }
-    if error.downcast_ref::<ManagerError>().is_some_and(ManagerError::is_final) {
-        return ExitCode::from(MUST_NOT_START);
-    }
-    if is_unreachable(error) {
-        return ExitCode::from(UNREACHABLE);
-    }
-    match error.downcast_ref::<ProbeError>() {
-        None | Some(ProbeError::Tls(_)) => ExitCode::FAILURE,
-        Some(_) => ExitCode::from(UNREACHABLE),
+fn exit_code(error: &anyhow::Error) -> u8 {
+    match (error.downcast_ref::<ManagerError>(), error.downcast_ref::<ProbeError>()) {
+        (Some(ManagerError::Config(_)), _) => WRONG_SETTINGS,
+        (Some(error), _) if error.is_final() => MUST_NOT_START,
+        (_, None | Some(ProbeError::Tls(_))) => exit::exit_code(error),
+        // The server that answers may also be no manager.
+        (_, Some(_)) => UNREACHABLE,
     }
 }

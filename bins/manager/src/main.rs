@@ -16,11 +16,5 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 #[tokio::main]
 async fn main() -> ExitCode {
     raft_core::metric::set_build(telegraph_version::version!());
-    match cli::run(cli::Program::read()).await {
-        Ok(code) => code,
-        Err(error) => {
-            print::error(&error, cli::advice(&error));
-            cli::exit_code(&error)
-        }
-    }
+    Box::pin(cli::run()).await.unwrap_or_else(|error| cli::report(&error))
 }

@@ -3,7 +3,7 @@
 
 use std::io::{self, Write};
 
-pub(crate) use raft_core_ops::cli::output::{line, result, table};
+pub(crate) use raft_core_ops::internal::cli::output::{line, result, table};
 use telegraph_proto::diagnosis::with_causes;
 
 /// Prints something to note beside a result.

@@ -15,8 +15,9 @@ use std::time::Duration;
 
 use serde_json::json;
 use telegraph_proto::admin::{Invitation, InviteRequest};
+use telegraph_service::RegistrationPolicy;
+use telegraph_service::internal::admin;
 use telegraph_service::testing::files_below;
-use telegraph_service::{RegistrationPolicy, admin};
 use telegraph_test_support::until;
 
 use crate::harness::{TestEnvironment, alone, alone_with, leader, shut_down, until_digests_agree};

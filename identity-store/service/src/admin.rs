@@ -15,7 +15,6 @@ pub(crate) mod observations;
 mod socket;
 pub(crate) mod trust;
 
-pub use audit_log::Act;
-pub use raft_core_ops::admin::membership::name;
-pub use raft_core_ops::admin::socket::AdminError;
-pub use socket::{connect, connect_clock, connect_trust};
+pub(crate) use audit_log::Act;
+pub use raft_core_ops::internal::admin::membership::name;
+pub use socket::connect;

@@ -7,15 +7,15 @@ mod roster;
 
 /// Change of the authority in three steps, with [`Files::rotate`].
 pub mod rotation {
-    pub use raft_core_ops::certs::rotation::RotationStep;
+    pub use raft_core_ops::internal::certs::rotation::RotationStep;
 }
 
 use std::path::{Path, PathBuf};
 
 use raft_core::Tls;
-use raft_core_ops::certs as shared;
-pub(crate) use raft_core_ops::certs::certificates_in;
-pub use raft_core_ops::certs::{CertificateError, fingerprint};
+use raft_core_ops::internal::certs as shared;
+pub(crate) use raft_core_ops::internal::certs::certificates_in;
+pub use raft_core_ops::internal::certs::{CertificateError, fingerprint};
 
 use crate::config::program::PROGRAM;
 
@@ -142,8 +142,7 @@ impl Files {
         self.shared().read()
     }
 
-    #[doc(hidden)]
-    pub fn shared(&self) -> shared::Files {
+    pub(crate) fn shared(&self) -> shared::Files {
         let Self { ca, ca_key, cert, key } = self.clone();
         shared::Files { program: PROGRAM, ca, ca_key, cert, key }
     }

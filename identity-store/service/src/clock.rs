@@ -2,8 +2,8 @@
 //! uses log time, which comes from the leader.
 
 use chrono::SecondsFormat;
-pub use raft_core_ops::clock::unix_ms;
-pub(crate) use raft_core_ops::clock::utc;
+pub use raft_core_ops::internal::clock::unix_ms;
+pub(crate) use raft_core_ops::internal::clock::utc;
 
 /// Returns `true` if a time in seconds since 1970, such as a roster's version, is a day or more
 /// ahead of `now_unix_ms`.

@@ -1,15 +1,18 @@
 //! Configuration of a manager, with the reason for each default.
 
-pub mod exposure;
+pub(crate) mod client_addresses;
 pub(crate) mod program;
 pub mod relays;
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
 use raft_core_net::{Limits, descriptors, everywhere};
-pub use raft_core_ops::backup::scheduler::plain_backups::BackupSchedule;
+pub use raft_core_ops::internal::backup::scheduler::plain_backups::BackupSchedule;
+use raft_core_ops::internal::backup::scheduler::{BackupPlan, WrongPlan};
+pub use raft_core_ops::internal::settings::backups::Backups;
 use serde::Deserialize;
 
 use crate::limits::limiter::LoginLimit;
@@ -19,6 +22,9 @@ use crate::log_target::LOG;
 /// the connections to other managers need the rest.
 const CONNECTIONS_PERCENT: usize = 50;
 
+/// The longest `consensus_deadline`.
+const MAX_DEADLINE: Duration = Duration::from_secs(60);
+
 /// Configuration of a manager. In `node`, only the timings and limits have useful defaults.
 #[derive(Debug, Clone)]
 pub struct ManagerConfig {
@@ -27,6 +33,14 @@ pub struct ManagerConfig {
     /// `data_dir`. The `service_address` of each member is the address at which clients reach its
     /// REST edge.
     pub node: raft_core::Config,
+    /// Backups that this manager makes by itself; none by default.
+    pub backups: Backups,
+    /// Up to eight addresses that clients and links get in place of those of the voters. The port
+    /// is 8000 unless given, and empty ones are ignored. Default: none.
+    pub client_addresses: Vec<String>,
+    /// Existing directory for a second socket for the owner's commands. They accept it as their
+    /// data directory, unless they read files. Default: none.
+    pub socket_dir: Option<PathBuf>,
     /// Address for clients' HTTPS requests. With port 0, the system chooses a port. Default: port
     /// 8000 on all IPv4 and IPv6 addresses.
     pub rest_listen: SocketAddr,
@@ -36,6 +50,9 @@ pub struct ManagerConfig {
     pub operations_listen: Option<SocketAddr>,
     /// Address for UDP discovery requests; `None` disables discovery. Default: port 5353.
     pub discovery_listen: Option<SocketAddr>,
+    /// Whether the start fails if the address for discovery is taken. By default it only warns,
+    /// because port 5353 is also that of mDNS.
+    pub needs_discovery: bool,
     /// Time without a heartbeat after which a user is offline. Default: 15 s, three missed
     /// heartbeats.
     pub lease: Duration,
@@ -58,8 +75,6 @@ pub struct ManagerConfig {
     /// Rate limit on wrong passwords, for all names together, and on registrations from one
     /// network. One address gets half of it. Default: 30 in a row, then one every two seconds.
     pub network_limit: LoginLimit,
-    /// Backups that this manager makes by itself; `None` by default.
-    pub backups: Option<BackupSchedule>,
     /// Callers who can register an account at this manager. Default: those with an invitation.
     pub registration: RegistrationPolicy,
     /// Maximum numbers of TLS connections: in total (4,096 by default, and never more than half of
@@ -85,9 +100,13 @@ impl Default for ManagerConfig {
             // Recycled log files gain little at a manager's load. They would keep the entries of
             // deleted accounts longer, and prevent a return to an older program.
             node: raft_core::Config { spare_segments: 0, ..raft_core::Config::default() },
+            backups: Backups::default(),
+            client_addresses: Vec::new(),
+            socket_dir: None,
             rest_listen: everywhere(8000),
             operations_listen: None,
             discovery_listen: Some(SocketAddr::from((Ipv4Addr::UNSPECIFIED, 5353))),
+            needs_discovery: false,
             lease: Duration::from_secs(15),
             presence_interval: Duration::from_millis(250),
             bcrypt_cost: 12,
@@ -96,7 +115,6 @@ impl Default for ManagerConfig {
             consensus_deadline: Duration::from_secs(5),
             login_limit: LoginLimit::default(),
             network_limit: LoginLimit { burst: 30, refill: Duration::from_secs(2) },
-            backups: None,
             registration: RegistrationPolicy::Invite,
             connections: Limits::of(4096),
             idle_timeout: Duration::from_secs(30),
@@ -129,14 +147,12 @@ pub struct ConfigError {
 
 impl ManagerConfig {
     /// Scales the timing of the node and `consensus_deadline` for managers with this round trip
-    /// between them. Fails unless it is between 150 ms, the default, and 2 s.
-    pub fn fit_round_trip(&mut self, round_trip: Duration) -> Result<(), ConfigError> {
-        let allowed = Duration::from_millis(150)..=Duration::from_secs(2);
-        require(allowed.contains(&round_trip), "max_round_trip", "must be between 150 ms and 2 s")?;
+    /// between them. The defaults suit up to 150 ms.
+    pub fn fit_round_trip(&mut self, round_trip: Duration) {
         self.node.fit_round_trip(round_trip);
         // Enough for an election with a split vote, and the write after it.
-        self.consensus_deadline = self.consensus_deadline.max(round_trip * 20);
-        Ok(())
+        let needed = round_trip.saturating_mul(20).min(MAX_DEADLINE);
+        self.consensus_deadline = self.consensus_deadline.max(needed);
     }
 
     /// Checks the configuration. The error names the first invalid field.
@@ -161,7 +177,7 @@ impl ManagerConfig {
         let lifetime = Duration::from_secs(60)..=Duration::from_secs(366 * 24 * 3600);
         let fits = lifetime.contains(&self.session_lifetime);
         require(fits, "session_lifetime", "must be between a minute and a year")?;
-        let deadline = Duration::from_millis(100)..=Duration::from_secs(60);
+        let deadline = Duration::from_millis(100)..=MAX_DEADLINE;
         let fits = deadline.contains(&self.consensus_deadline);
         require(fits, "consensus_deadline", "must be between 100 ms and 60 s")?;
         for (field, limit) in
@@ -174,16 +190,20 @@ impl ManagerConfig {
         let fits = (1..=per_network).contains(&per_address) && per_network <= total;
         let why = "the limits must satisfy 1 <= per address <= per network <= total";
         require(fits, "connections", why)?;
-        if let Some(backups) = &self.backups {
-            require(
-                backups.every >= Duration::from_secs(60),
-                "backups.every",
-                "must be at least a minute",
-            )?;
-            require(backups.keep > 0, "backups", "must keep at least 1 backup")?;
-        }
+        self.backup_plan()?;
+        self.checked_addresses()?;
         require(!self.idle_timeout.is_zero(), "idle_timeout", "must be above zero")?;
         require(self.max_requests > 0, "max_requests", "must be at least 1")
+    }
+
+    pub(crate) fn backup_plan(&self) -> Result<BackupPlan, ConfigError> {
+        self.backups.plan().map_err(wrong_plan)
+    }
+
+    /// Returns the addresses for clients as `host:port`.
+    pub(crate) fn checked_addresses(&self) -> Result<Vec<String>, ConfigError> {
+        client_addresses::checked(&self.client_addresses)
+            .map_err(|why| ConfigError { field: "client-addresses", why })
     }
 
     /// Returns limits for `total` slots, with the default shares for callers.
@@ -213,6 +233,10 @@ impl ManagerConfig {
             ..shares
         }
     }
+}
+
+pub(crate) fn wrong_plan(WrongPlan { flag, why }: WrongPlan) -> ConfigError {
+    ConfigError { field: flag, why }
 }
 
 fn require(holds: bool, field: &'static str, why: &str) -> Result<(), ConfigError> {

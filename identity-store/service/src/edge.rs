@@ -22,7 +22,7 @@ pub(crate) mod state;
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::middleware::{from_fn_with_state, map_request};
-use raft_core_ops::http::refused_body::drained_if_unread;
+use raft_core_ops::internal::http::refused_body::drained_if_unread;
 
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::state::Edge;

@@ -5,5 +5,5 @@ pub use crate::edge::fuzzing::request;
 
 /// Reads the names of a certificate.
 pub fn certificate(der: &[u8]) -> bool {
-    raft_core_ops::certs::names::read(der).is_ok()
+    raft_core_ops::internal::certs::names::read(der).is_ok()
 }

@@ -19,7 +19,7 @@
 //!     let [address, service_address] = [7000, 8000].map(|port| format!("manager-{id}:{port}"));
 //!     config.node.members.push(Member { id, address, service_address, ..Member::default() });
 //! }
-//! let manager = Manager::bind_with_optional_discovery(config).await?;
+//! let manager = Manager::bind(config).await?;
 //! tokio::select! {
 //!     reason = manager.join() => eprintln!("{reason}"),
 //!     _ = tokio::signal::ctrl_c() => {}
@@ -30,7 +30,7 @@
 //!
 //! The commands of `telegraph-manager`, such as `status` and `backup`, work on its data directory.
 //! People need an invitation from `account invite`, unless you change `config.registration`.
-//! Log targets begin with `telegraph_manager`. The feature `otlp` adds export to OpenTelemetry.
+//! Log targets begin with `telegraph_manager` or `raft_core`.
 //!
 //! # The life of a request that changes something
 //!
@@ -53,38 +53,29 @@
 //! stores none of their secrets except bcrypt hashes. For leases and its own logs, it trusts only
 //! its own clock.
 
-pub mod admin;
+mod admin;
 mod api;
 pub mod certs;
 mod clock;
 mod config;
 mod edge;
 #[cfg(feature = "fuzzing")]
+mod fuzzing;
 #[doc(hidden)]
-pub mod fuzzing;
+pub mod internal;
 mod limits;
 mod log_target;
-#[doc(hidden)]
-pub mod operator;
+#[allow(missing_docs, reason = "only `internal` shows it")]
+mod operator;
 mod presence;
 mod server;
 mod storage;
-pub mod telemetry;
+mod telemetry;
 #[cfg(feature = "testing")]
 pub mod testing;
 
-pub use clock::unix_ms;
-pub use config::{
-    BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy, exposure, relays,
-};
-pub use edge::probe;
-pub use edge::problem::ProblemKind;
-pub use edge::route::{Access, Route};
-pub use edge::routes::routes;
-pub use edge::schema::Schema;
+pub use config::{BackupSchedule, Backups, ConfigError, ManagerConfig, RegistrationPolicy, relays};
 pub use limits::limiter::LoginLimit;
-pub use raft_core_ops::certs::tls::TlsError;
+pub use raft_core_ops::internal::certs::tls::TlsError;
 pub use server::Manager;
 pub use server::error::ManagerError;
-pub use storage::data_dir;
-pub use telemetry::troubleshooting;

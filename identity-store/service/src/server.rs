@@ -3,7 +3,6 @@
 mod administration;
 pub(crate) mod error;
 mod followers;
-mod hooks;
 mod relays;
 mod start;
 mod trust;
@@ -19,28 +18,27 @@ use raft_core::membership::Role;
 use raft_core::metric::Family;
 use raft_core_net::descriptors;
 use raft_core_net::discovery::Responder;
-use raft_core_ops::admin::socket;
-use raft_core_ops::certs::tls;
-use raft_core_ops::http::client_threads::ClientThreads;
-use raft_core_ops::http::connection::Purpose;
-use raft_core_ops::http::listener::Listener;
-use raft_core_ops::life::start::Starting;
-use raft_core_ops::life::{End, Life};
+use raft_core_ops::internal::certs::tls;
+use raft_core_ops::internal::http::client_threads::ClientThreads;
+use raft_core_ops::internal::http::connection::Purpose;
+use raft_core_ops::internal::http::listener::Listener;
+use raft_core_ops::internal::life::serve::Server;
+use raft_core_ops::internal::life::service::Served;
+use raft_core_ops::internal::life::start::Starting;
+use raft_core_ops::internal::life::{End, Life};
 use telegraph_proto::admin::checkpoint_service_server::CheckpointServiceServer;
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, watch};
-use tonic::service::Routes;
 use tonic_health::server::HealthReporter;
 
-use crate::admin::accounts::Admin;
-use crate::admin::observations::describe;
+use crate::admin::accounts::{Admin, Administration};
+use crate::admin::audit_log::record;
 use crate::admin::trust::Checkpoints;
 use crate::api::Api;
 use crate::api::group_commit::GroupCommit;
 use crate::api::key_log::PAGE_LIMIT;
-use crate::config::exposure::Exposure;
 use crate::config::program::PROGRAM;
-use crate::config::{ConfigError, ManagerConfig};
+use crate::config::{ConfigError, ManagerConfig, wrong_plan};
 use crate::edge::state::Edge;
 use crate::edge::{self, grpc, openapi, operations};
 use crate::limits::limiter::Limiter;
@@ -49,7 +47,6 @@ use crate::presence::handle::PresenceHandle;
 use crate::presence::worker::PresenceWorker;
 use crate::server::error::ManagerError;
 use crate::server::followers::{report_health, set_health};
-use crate::server::hooks::HOOKS;
 use crate::server::start::{announce, bind_discovery, bind_https, prepare};
 use crate::telemetry::metrics::Metrics;
 
@@ -62,8 +59,8 @@ use crate::telemetry::metrics::Metrics;
 pub struct Manager {
     edge: Edge,
     https: Listener,
-    /// The services for the owner.
-    admin: Routes,
+    /// Keeps the admin service connected with this manager.
+    admin: Arc<Administration>,
     rest_addr: SocketAddr,
     operations_addr: Option<SocketAddr>,
     discovery: Arc<Mutex<Option<Responder>>>,
@@ -77,29 +74,14 @@ impl Manager {
     /// the manager is not ready. If it fails, [`join`](Manager::join) returns the error.
     ///
     /// If a later step fails, everything that was started is stopped again.
-    pub async fn bind(config: ManagerConfig) -> Result<Self, ManagerError> {
-        Self::bind_with(config, Exposure { needs_discovery: true, ..Exposure::default() }).await
+    pub fn bind(config: ManagerConfig) -> BoxFuture<'static, Result<Self, ManagerError>> {
+        Box::pin(start::mending_view(config, Self::start))
     }
 
-    /// Works like [`Manager::bind`], but only warns if the address for discovery is taken. Its
-    /// default port is also that of mDNS.
-    pub async fn bind_with_optional_discovery(config: ManagerConfig) -> Result<Self, ManagerError> {
-        Self::bind_with(config, Exposure::default()).await
-    }
-
-    /// Works like [`Manager::bind`], with further settings.
-    pub fn bind_with(
-        config: ManagerConfig,
-        exposure: Exposure,
-    ) -> BoxFuture<'static, Result<Self, ManagerError>> {
-        Box::pin(start::mending_view(config, move |config| Self::start(config, exposure.clone())))
-    }
-
-    async fn start(config: ManagerConfig, exposure: Exposure) -> Result<Self, ManagerError> {
+    async fn start(config: ManagerConfig) -> Result<Self, ManagerError> {
         config.validate()?;
-        let backups = start::backups(&config, &exposure)?;
-        let unusable = |why| ConfigError { field: "client-addresses", why };
-        let client_addresses = exposure.checked_addresses().map_err(unusable)?;
+        let backups = config.backup_plan()?.with_credentials().map_err(wrong_plan)?;
+        let client_addresses = config.checked_addresses()?;
         let missing = ConfigError { field: "tls", why: "is missing".into() };
         let tls = tls::server_config(config.node.tls.as_ref().ok_or(missing)?)?;
         descriptors::raise();
@@ -112,7 +94,7 @@ impl Manager {
             bind_https("HTTPS", config.rest_listen)?
         };
         let operations = operations.transpose()?;
-        let admin = raft_core_ops::life::service::Admin::new(PROGRAM);
+        let admin = raft_core_ops::internal::life::service::Admin::new(PROGRAM);
         let prepared = prepare(&config).await?;
         let metrics = Arc::new(Metrics::default());
         let presence = PresenceHandle::new(config.lease, Arc::clone(&metrics));
@@ -120,7 +102,7 @@ impl Manager {
         let checkpoints = CheckpointServiceServer::new(Checkpoints(Arc::clone(&admin)));
         let services = services.add_service(admin.for_nodes()).add_service(checkpoints);
         set_health(&health, false).await;
-        let node = start::node(&config, &exposure, &backups).services(services);
+        let node = start::node(&config, &backups).services(services);
         let node = node.start_on_disk(prepared.store).await?;
         presence.attach(node.clone());
         let api = Api {
@@ -144,7 +126,7 @@ impl Manager {
             deadline: config.consensus_deadline,
             session_lifetime: config.session_lifetime,
         };
-        let life = Life::new(node.clone(), PROGRAM, &HOOKS, &config.node, backups, api.deadline);
+        let life = Life::new(node.clone(), PROGRAM, record, &config.node, backups, api.deadline);
         let listeners = Listeners {
             clients,
             rest_addr,
@@ -153,9 +135,7 @@ impl Manager {
             tls,
             socket: prepared.starting,
         };
-        let manager =
-            Self::serve(&config, api, life, listeners, health, admin, exposure.needs_discovery)
-                .await;
+        let manager = Self::serve(&config, api, life, listeners, health, admin).await;
         if manager.is_err() {
             node.halt().await;
         }
@@ -169,9 +149,8 @@ impl Manager {
         Listeners { clients, rest_addr, client_threads, operations, tls, socket }: Listeners,
         health: HealthReporter,
         admin: Admin,
-        needs_discovery: bool,
     ) -> Result<Self, ManagerError> {
-        let discovery = bind_discovery(config, rest_addr, &api.node, needs_discovery).await?;
+        let discovery = bind_discovery(config, rest_addr, &api.node).await?;
         let discovery_addr = discovery.as_ref().map(Responder::local_addr);
         let discovery = Arc::new(Mutex::new(discovery));
         let worker = PresenceWorker::new(
@@ -223,13 +202,6 @@ impl Manager {
             health,
             _client_threads: client_threads,
         })
-    }
-
-    /// Also takes the owner's commands at a socket in an existing directory. Commands accept that
-    /// as their data directory, unless they read files. Fails if it cannot listen there.
-    pub fn listen_in(&self, directory: &std::path::Path) -> std::io::Result<()> {
-        self.edge.life.serve(socket::listen(directory)?, self.admin.clone());
-        Ok(())
     }
 
     /// Address at which clients' HTTPS requests are accepted.
@@ -293,43 +265,12 @@ impl Manager {
         }
     }
 
-    /// Waits while the other managers would be too few to decide anything, although they are enough
-    /// together with this one, and one that is away may return. Of managers that wait for each
-    /// other, the one with the lowest id is the first to go on.
-    ///
-    /// Call this before [`Manager::shutdown`], with a time limit.
-    pub async fn wait_until_expendable(&self) {
-        let on_wait = || {
-            tracing::warn!(
-                target: LOG,
-                "delaying shutdown, because the others would have no quorum: waiting until another \
-                 manager returns or --stop-wait expires"
-            );
-        };
-        self.edge.life.wait_until_expendable(&|| describe(&self.edge), on_wait).await;
-    }
-
     /// Stops in order: new clients are sent elsewhere, requests in progress are answered,
     /// leadership is handed over, and everything is flushed. Fails if the node had failed before,
     /// fails to close, or has not stopped after 20 seconds ([`Node::shutdown_within`]).
     pub async fn shutdown(&self) -> Result<(), StopReason> {
-        // 1. Sends no new clients here.
         self.edge.life.stopping.cancel();
-        set_health(&self.health, false).await;
-        if let Some(responder) = self.discovery.lock().await.take() {
-            responder.shutdown().await;
-        }
-        // 2. Lets requests in progress end, while the node can still answer them. Another manager
-        // leads meanwhile, so that writes go on elsewhere.
-        let (is_drained, ()) = tokio::join!(self.https.drain(), self.hand_over());
-        if !is_drained {
-            tracing::warn!(
-                target: LOG,
-                "shutdown timed out waiting for requests in flight; closing their connections. No \
-                 action is needed"
-            );
-        }
-        // 3. Stops the tasks and the node. No client is left that needs them.
+        Server::drain(self).await;
         self.edge.life.stop().await
     }
 
@@ -351,6 +292,29 @@ impl Manager {
         // Waits only so that their memory is released. A killed process would not wait for them.
         self.https.drain().await;
         self.edge.life.stop_tasks().await;
+    }
+}
+
+impl Server for Manager {
+    fn served(&self) -> &impl Served {
+        &*self.admin
+    }
+
+    async fn drain(&self) {
+        set_health(&self.health, false).await;
+        if let Some(responder) = self.discovery.lock().await.take() {
+            responder.shutdown().await;
+        }
+
+        // Another manager leads meanwhile, so that writes go on elsewhere.
+        let (is_drained, ()) = tokio::join!(self.https.drain(), self.hand_over());
+        if !is_drained {
+            tracing::warn!(
+                target: LOG,
+                "shutdown timed out waiting for requests in flight; closing their connections. No \
+                 action is needed"
+            );
+        }
     }
 }
 

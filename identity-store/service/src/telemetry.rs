@@ -13,21 +13,21 @@ use std::io::IsTerminal;
 
 use clap::ValueEnum;
 pub use otlp::Exporter;
-use raft_core_ops::admin::log_filter::{self, QUIET};
+use raft_core_ops::internal::admin::log_filter::{self, QUIET};
 pub(crate) use repetition::{AUDIT_TARGET, SUPPRESSED};
-use serde::Deserialize;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _, reload};
 
+use crate::log_target::LOG;
 use crate::telemetry::repetition::RepetitionLimit;
 
 /// Format of the logs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, ValueEnum)]
-#[serde(rename_all = "lowercase")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub enum LogFormat {
     /// Lines for people.
     #[default]
+    #[value(alias = "text")]
     Pretty,
     /// One JSON object per line.
     Json,
@@ -56,5 +56,28 @@ pub fn start(format: LogFormat, filter: &str, exporter: Option<&Exporter>) -> an
 
 /// Parses a filter, and adds the directives that keep secrets out. Fails if it is malformed.
 pub fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
-    Ok(EnvFilter::try_new(format!("{filter},{}", QUIET.join(",")))?)
+    // A level for the manager also covers the code that it shares with other services. That
+    // directive comes first, so that one in the filter replaces it.
+    let level = filter.split(',').rev().find_map(|part| part.strip_prefix(LOG)?.strip_prefix('='));
+    let shared = level.map(|level| format!("raft_core_ops={level},")).unwrap_or_default();
+    Ok(EnvFilter::try_new(format!("{shared}{filter},{}", QUIET.join(",")))?)
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::Level;
+
+    use super::*;
+
+    #[test]
+    fn a_level_for_the_manager_also_shows_the_lines_of_the_shared_code() {
+        let shows_backups = |filter| {
+            let logs = tracing_subscriber::registry().with(parse(filter).unwrap());
+            let is_enabled = || tracing::enabled!(target: "raft_core_ops::backup", Level::INFO);
+            tracing::subscriber::with_default(logs, is_enabled)
+        };
+        assert!(shows_backups("warn,telegraph_manager=debug"));
+        assert!(!shows_backups("warn,telegraph_manager::audit=info"));
+        assert!(!shows_backups("telegraph_manager=debug,raft_core_ops=warn"));
+    }
 }

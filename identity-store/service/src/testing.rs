@@ -3,19 +3,22 @@
 //! A [`Cluster`] runs in the process of the test. A client needs only its
 //! [addresses](Cluster::addresses) and its [authority](Cluster::ca_pem).
 
-// The hidden parts serve this project's own tests and benches, and are no part of the API.
+#![allow(missing_docs, reason = "most of this serves only the project's own tests and benches")]
+
+#[warn(missing_docs)]
 mod cluster;
-#[doc(hidden)]
 mod network;
-#[doc(hidden)]
 mod plan;
-#[doc(hidden)]
 mod population;
-#[doc(hidden)]
 mod system;
 
 pub use cluster::Cluster;
 #[doc(hidden)]
-pub use cluster::{STRANGERS, renew_roster};
-#[doc(hidden)]
-pub use {network::*, plan::*, population::*, system::*, telegraph_test_support::*};
+pub use {
+    cluster::{STRANGERS, renew_roster},
+    network::*,
+    plan::*,
+    population::*,
+    system::*,
+    telegraph_test_support::*,
+};

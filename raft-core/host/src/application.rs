@@ -8,12 +8,13 @@ use futures_util::future::BoxFuture;
 use raft_core::error::StartError;
 use raft_core::internal::contents::BackupContents;
 use raft_core::{Node, NodeBuilder, Position};
-use raft_core_ops::backup::restore::contents::ReadContent;
-use raft_core_ops::embedded::inspection::{Inspector, Lines};
-use raft_core_ops::embedded::launch::Started;
-use raft_core_ops::program::Program;
+use raft_core_ops::internal::backup::restore::contents::ReadContent;
+use raft_core_ops::internal::embedded::inspection::{Inspector, Lines};
+use raft_core_ops::internal::embedded::launch::Started;
+use raft_core_ops::internal::program::Program;
 
 use crate::gateway::state::Gateway;
+use crate::settings::TableMemory;
 
 /// Creates all routes of a started node. It runs on the threads that serve HTTP.
 pub(crate) type MakeRouter<'a> = Box<dyn FnOnce(&Arc<Gateway>) -> Router + Send + 'a>;
@@ -35,6 +36,7 @@ pub(crate) trait Application: Sync {
     fn start<'a>(
         &'a self,
         builder: NodeBuilder,
+        tables: TableMemory,
         flags: &'a ArgMatches,
     ) -> BoxFuture<'a, Result<Started<MakeRouter<'a>>, StartError>>;
 

@@ -8,12 +8,13 @@ use std::io::stderr;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{ArgMatches, FromArgMatches as _, Subcommand};
-use raft_core_ops::cli::output;
-use raft_core_ops::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
-use raft_core_ops::embedded::error::report;
-use raft_core_ops::embedded::listing::LogArgs;
-use raft_core_ops::embedded::{particulars, sources};
+use clap::{Arg, ArgMatches, FromArgMatches as _, Subcommand};
+use raft_core_ops::internal::cli::output;
+use raft_core_ops::internal::embedded::commands::{CommonCommand, WITH_SETTINGS};
+use raft_core_ops::internal::embedded::listing::LogArgs;
+use raft_core_ops::internal::embedded::particulars;
+use raft_core_ops::internal::exit::report;
+use raft_core_ops::internal::sources::{self, beside};
 use tracing::Level;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -23,7 +24,7 @@ use crate::application::Application;
 use crate::cli::inspect::DumpArgs;
 use crate::cli::token::TokenCommand;
 use crate::server;
-use crate::settings::{Settings, switches};
+use crate::settings::Settings;
 
 const SERVE: &str = "Run a node until SIGTERM or SIGINT";
 
@@ -32,7 +33,7 @@ const DEV: &str = "Run a single node for development, with plain HTTP on loopbac
 
 #[derive(Subcommand)]
 enum Command {
-    Serve(Box<Settings>),
+    Serve,
     /// Add, list and revoke the tokens of callers.
     #[command(subcommand)]
     Token(TokenCommand),
@@ -48,7 +49,8 @@ enum Command {
 
 pub(crate) fn run(application: &dyn Application, arguments: &[OsString]) -> ExitCode {
     let attempt = || {
-        let matches = sources::parse_with_file(definition(application), arguments)?;
+        let matches =
+            sources::parse(definition(application), application.program().name, arguments)?;
         let runtime = tokio::runtime::Runtime::new()?;
         let ended = runtime.block_on(Box::pin(dispatch(application, &matches)));
         // A thread that hangs on a dead disk must not keep the process alive. The others are
@@ -65,29 +67,48 @@ pub(crate) fn definition(application: &dyn Application) -> clap::Command {
     let codes = "Exit codes: 0 done; 1 failed; 2 wrong usage or settings; 3 not ready; 4 this node \
                  must not be started again; 69 no node answers.";
     let with_own = |serve: clap::Command| {
-        let serve = serve.mut_arg("dev", |dev| dev.help(DEV));
-        application.add_flags(serve.next_help_heading("Application")).about(SERVE).long_about(None)
+        let serve = application.add_flags(serve.next_help_heading("Application"));
+        let serve = beside::add::<Settings>(serve).about(SERVE).long_about(None);
+        serve.mut_args(|flag| {
+            if beside::is_ours(&flag) && flag.get_long() == Some("dev") {
+                flag.help(DEV)
+            } else {
+                flag
+            }
+        })
     };
     let with_scopes = |add: clap::Command| {
         add.mut_arg("allow", |allow| allow.value_parser(application.scopes().to_vec()))
     };
     let mut all = Command::augment_subcommands(clap::Command::new(name))
         .mut_subcommand("token", |token| token.mut_subcommand("add", with_scopes))
-        .mut_subcommand("serve", with_own)
-        .mut_subcommand("serve", switches::add);
+        .mut_subcommand("serve", with_own);
     let serve = all.find_subcommand("serve").cloned().unwrap_or_default();
     for name in WITH_SETTINGS {
-        all = all.mut_subcommand(name, |it| ignoring_flags_of(&serve, switches::add(it)));
-    }
-    for name in ["restore", "recover"] {
-        all =
-            all.mut_subcommand(name, |it| it.mut_args(|flag| switches::unless_taken(&serve, flag)));
+        all = all.mut_subcommand(name, |command| {
+            beside::ignoring_flags_of(&serve, command.mut_args(|flag| make_way(&serve, flag)))
+        });
     }
     all.about(about)
         .after_help(codes)
         .version(raft_core::metric::build())
         .subcommand_required(true)
         .arg_required_else_help(true)
+}
+
+/// Frees the name of a flag if the application has taken it in `serve`. A command that calls the
+/// nodes needs `--server-name` in any case.
+fn make_way(serve: &clap::Command, flag: Arg) -> Arg {
+    let long = flag.get_long().unwrap_or_default().to_owned();
+    let mut own = serve.get_arguments().filter(|it| !beside::is_ours(it));
+    let is_taken = own.any(|it| it.get_long() == Some(&long));
+    let is_setting =
+        || beside::flags_of::<Settings>().iter().any(|it| it.get_id() == flag.get_id());
+    if is_taken && is_setting() && long != "server-name" {
+        flag.long(format!("host-{long}")).hide(true)
+    } else {
+        flag
+    }
 }
 
 async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Result<ExitCode> {
@@ -101,15 +122,12 @@ async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Re
         let _ = log.with_writer(stderr).log_internal_errors(false).finish().with(shown).try_init();
     }
     match Command::from_arg_matches(all)? {
-        Command::Serve(it) => {
-            Box::pin(server::serve(application, *it, serve.unwrap_or(all))).await?
-        }
+        Command::Serve => Box::pin(server::serve(application, serve.unwrap_or(all))).await?,
         Command::Token(command) => command.run(application.scopes())?,
         Command::Log(log) => inspect::log(application, log).await?,
         Command::Dump(dump) => inspect::dump(application, dump).await?,
         Command::Common(command) => {
-            let mut of = particulars::of(program, application.backup_content());
-            of.warn_of_backup = |text| tracing::warn!("{text}");
+            let of = particulars::of(program, application.backup_content());
             let load = |trial| inspect::load(application, trial);
             return Box::pin(command.run(&of, &load)).await;
         }

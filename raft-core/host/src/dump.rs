@@ -55,5 +55,5 @@ fn members_of_row(table: &RawTable, mut row: &[u8]) -> Option<String> {
     String::from_utf8(text)
         .ok()
         .filter(|_| row.is_empty())
-        .map(raft_core_ops::embedded::json_line::within_one_line)
+        .map(raft_core_ops::internal::embedded::json_line::within_one_line)
 }

@@ -10,4 +10,4 @@
 #![doc = include_str!("../EXISTING.md")]
 
 #[doc(inline)]
-pub use raft_core_ops::embedded::{Error, Operator, OperatorCommand, Running, Settings};
+pub use raft_core_ops::{Error, Operator, OperatorCommand, Running, Settings};

@@ -30,7 +30,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use axum::{Extension, Router};
 use futures_util::future::BoxFuture;
-use raft_core_ops::admin::status::wait_after_start;
+use raft_core_ops::internal::admin::status::wait_after_start;
 
 use crate::gateway::backend::Backend;
 use crate::gateway::call::{COMMANDS_PATH, Call};

@@ -89,6 +89,9 @@ mod dump;
 pub mod embedded;
 mod gateway;
 mod host;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub mod internal;
 mod logging;
 mod parts;
 mod sample;
@@ -135,9 +138,6 @@ pub mod tutorial {}
 
 pub use gateway::answered::Answered;
 pub use gateway::call::Call;
-#[cfg(feature = "fuzzing")]
-#[doc(hidden)]
-pub use gateway::fuzzing;
 pub use gateway::openapi::operation::Operation;
 pub use gateway::problem::Problem;
 pub use host::{Host, HostBuilder, NoFlags};

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use raft_core_ops::admin::log_filter::{self, QUIET, is_level};
-use raft_core_ops::embedded::error::WrongSettings;
-use raft_core_ops::embedded::hooks::ADMIN_TARGET;
+use raft_core_ops::internal::admin::log_filter::{self, QUIET, is_level};
+use raft_core_ops::internal::exit::WrongSettings;
+use raft_core_ops::internal::life::act::ADMIN_TARGET;
 use tracing_subscriber::filter::EnvFilter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::reload;
@@ -21,7 +21,7 @@ pub(crate) const ACCESS_TARGET: &str = "raft_core_host::access";
 const HANDSHAKE_PAUSE: Duration = Duration::from_secs(10);
 
 /// Installs a subscriber, unless the application has installed its own.
-pub(crate) fn start(settings: &Settings, has_access_log: bool) -> Result<(), WrongSettings> {
+pub(crate) fn start(settings: &Settings) -> Result<(), WrongSettings> {
     // The filter would take any other word for a target, and then log nothing.
     let is_wrong = |part: &&str| !part.contains('=') && !is_level(part.trim());
     if let Some(word) = settings.log.split(',').find(is_wrong) {
@@ -29,6 +29,7 @@ pub(crate) fn start(settings: &Settings, has_access_log: bool) -> Result<(), Wro
         return Err(WrongSettings(format!("--log: expected {levels}, but found `{word}`")));
     }
     // The access log stays on under any filter, and so do the acts unless the filter names them.
+    let has_access_log = settings.access_log == Some(true);
     let access = if has_access_log { format!(",{ACCESS_TARGET}=info") } else { String::new() };
     let whole = move |filter: &str| format!("{ADMIN_TARGET}=info,{filter}{access}");
     let filter = EnvFilter::try_new(whole(&settings.log.replace(' ', "")));

@@ -8,12 +8,10 @@ use futures_util::future::BoxFuture;
 use raft_core::error::StartError;
 use raft_core::internal::contents::BackupContents;
 use raft_core::{Node, NodeBuilder, Position};
-use raft_core_ops::backup::restore::contents::ReadContent;
-use raft_core_ops::embedded::inspection::{Inspector, Lines, proposals};
-use raft_core_ops::embedded::launch::Started;
-use raft_core_ops::embedded::particulars::program;
-use raft_core_ops::embedded::switches::Switch;
-use raft_core_ops::program::Program;
+use raft_core_ops::internal::backup::restore::contents::ReadContent;
+use raft_core_ops::internal::embedded::inspection::{Inspector, Lines, proposals};
+use raft_core_ops::internal::embedded::launch::Started;
+use raft_core_ops::internal::program::Program;
 
 use crate::application::{Application, MakeRouter};
 use crate::gateway::backend::{Backend, Rights};
@@ -24,7 +22,7 @@ use crate::gateway::state::Gateway;
 use crate::gateway::{self, Additions};
 use crate::sample::Samples;
 use crate::service::{Service, backup_content, inspector};
-use crate::settings::switches::{TABLE_BUFFER_BYTES, TABLE_CACHE_BYTES};
+use crate::settings::TableMemory;
 use crate::tokens::SCOPES;
 
 type Routes<S> = Box<dyn Fn(<S as Service>::Node, &ArgMatches) -> Router + Send + Sync>;
@@ -79,7 +77,7 @@ impl<S: Service> Application for Parts<S> {
     }
 
     fn program(&self) -> Program {
-        program(self.name)
+        Program::service(self.name)
     }
 
     fn add_flags(&self, serve: clap::Command) -> clap::Command {
@@ -98,14 +96,15 @@ impl<S: Service> Application for Parts<S> {
     fn start<'a>(
         &'a self,
         builder: NodeBuilder,
+        tables: TableMemory,
         flags: &'a ArgMatches,
     ) -> BoxFuture<'a, Result<Started<MakeRouter<'a>>, StartError>> {
         // A remote client would bypass the tokens and all rights.
         let builder = builder.members_only(true);
         let builder = self.configure.iter().fold(builder, |builder, edit| edit(builder, flags));
-        let size = |flag: Switch| flag.size(flags).map(|it| it.try_into().unwrap_or(usize::MAX));
-        let starting =
-            S::start_with_memory(builder, size(TABLE_CACHE_BYTES), size(TABLE_BUFFER_BYTES));
+        let size = |bytes: Option<u64>| bytes.map(|it| it.try_into().unwrap_or(usize::MAX));
+        let cache_bytes = size(tables.table_cache_bytes);
+        let starting = S::start_with_memory(builder, cache_bytes, size(tables.table_buffer_bytes));
         Box::pin(async move {
             let typed = starting.await?;
             Ok(Started::<MakeRouter<'a>> {

@@ -5,21 +5,23 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use clap::ArgMatches;
-use raft_core_ops::certs::tls::server_config_with_tls12;
-use raft_core_ops::cli::output;
-use raft_core_ops::cli::signals::Signals;
-use raft_core_ops::embedded::error::{Replaced, WrongSettings};
-use raft_core_ops::embedded::launch::{Launch, Launched};
-use raft_core_ops::http::client_threads::ClientThreads;
-use raft_core_ops::http::connection::Purpose;
-use raft_core_ops::http::listener::Listener;
+use raft_core_ops::internal::certs::tls::server_config_with_tls12;
+use raft_core_ops::internal::cli::output;
+use raft_core_ops::internal::cli::signals::Signals;
+use raft_core_ops::internal::embedded::launch::{Launch, Launched};
+use raft_core_ops::internal::exit::WrongSettings;
+use raft_core_ops::internal::http::client_threads::ClientThreads;
+use raft_core_ops::internal::http::connection::Purpose;
+use raft_core_ops::internal::http::listener::Listener;
+use raft_core_ops::internal::life::serve;
+use raft_core_ops::internal::life::service::Served;
+use raft_core_ops::internal::sources::beside;
 use tokio_util::task::TaskTracker;
 
 use crate::application::Application;
 use crate::gateway::state::Gateway;
 use crate::logging;
 use crate::settings::Settings;
-use crate::settings::switches::ACCESS_LOG;
 use crate::tokens::Tokens;
 
 /// What lasts for the whole process, also if the node has to rejoin.
@@ -40,40 +42,17 @@ struct Server {
 }
 
 /// Serves until SIGTERM, SIGINT or a failure.
-pub(crate) async fn serve(
-    application: &dyn Application,
-    mut settings: Settings,
-    flags: &ArgMatches,
-) -> anyhow::Result<()> {
-    logging::start(&settings, ACCESS_LOG.is_on(flags))?;
-    let mut signals = Signals::listen(|| {
-        tracing::info!("SIGHUP is not needed: certificates and tokens are reloaded by themselves");
-    })?;
+pub(crate) async fn serve(application: &dyn Application, flags: &ArgMatches) -> anyhow::Result<()> {
+    let mut settings: Settings = beside::parse(flags)?;
+    logging::start(&settings)?;
+    let mut signals = Signals::listen()?;
     let data_dir = &mut settings.cluster.node.data.data_dir;
     let temporary =
         (settings.cluster.dev && data_dir.is_none()).then(tempfile::tempdir).transpose()?;
     *data_dir = temporary.as_ref().map(|it| it.path().join("data")).or(data_dir.take());
+
     let process = Process::prepare(application, &settings, flags)?;
-
-    loop {
-        let server = tokio::select! {
-            server = Box::pin(process.start()) => server?,
-            // No caller has been served, and all files withstand an end at any point.
-            () = signals.stop() => return Ok(()),
-        };
-        let has_failed = tokio::select! {
-            _ = server.life.replica.ended() => true,
-            () = signals.stop() => false,
-        };
-        if !has_failed {
-            server.linger(&mut signals).await;
-        }
-
-        match Box::pin(server.stop()).await {
-            Err(error) if has_failed && error.is::<Replaced>() => {}
-            ended => return ended,
-        }
-    }
+    serve::serve(&process, &mut signals, settings.cluster.node.stop_wait()).await.map(drop)
 }
 
 impl<'a> Process<'a> {
@@ -83,12 +62,16 @@ impl<'a> Process<'a> {
         settings: &'a Settings,
         flags: &'a ArgMatches,
     ) -> anyhow::Result<Process<'a>> {
-        let launch = Launch::new(application.program(), settings, flags)?;
+        let launch = Launch::new(application.program(), settings)?;
         let tokens = Tokens::open(settings.tokens()?, application.scopes());
         let tokens = Arc::new(tokens.map_err(|error| WrongSettings(format!("{error:#}")))?);
         let address = settings.rest_listen()?;
         Ok(Process { application, flags, settings, launch, tokens, address })
     }
+}
+
+impl serve::Process for Process<'_> {
+    type Server = Server;
 
     async fn start(&self) -> anyhow::Result<Server> {
         let Process { application, settings, launch, address, .. } = self;
@@ -96,13 +79,14 @@ impl<'a> Process<'a> {
             .with_context(|| format!("failed to listen at {address} (--rest-listen)"))?;
         let address = port.local_addr()?;
 
-        let (life, make_router) = launch.start(|node| application.start(node, self.flags)).await?;
+        let start = |node| application.start(node, settings.tables, self.flags);
+        let (life, make_router) = launch.start(start).await?;
         let (node, tasks) = (&life.replica.node, &life.replica.tasks);
         // A token may have been revoked during a long start.
         tokio::task::block_in_place(|| self.tokens.reload());
         tasks.spawn("tokens", Arc::clone(&self.tokens).follow(node.task_errors().clone()));
         let document = application.document();
-        let gateway = Gateway::new(&life.replica, &self.tokens, settings, self.flags, document);
+        let gateway = Gateway::new(&life.replica, &self.tokens, settings, document);
 
         let threads = ClientThreads::start()?;
         let tls = node.watch_tls().borrow().as_ref().map(server_config_with_tls12).transpose()?;
@@ -126,31 +110,17 @@ impl<'a> Process<'a> {
     }
 }
 
-impl Server {
-    /// Goes on while the quorum needs this node, or until a second signal.
-    async fn linger(&self, signals: &mut Signals) {
-        let on_wait = || {
-            tracing::warn!(
-                "delaying the stop, because the quorum needs this node; bring the other voters \
-                 back, or let them catch up, or signal again to stop now"
-            );
-        };
-        tokio::select! {
-            () = self.life.linger(on_wait) => {}
-            () = signals.stop() => {}
-        }
+impl serve::Server for Server {
+    fn served(&self) -> &impl Served {
+        &*self.life.replica
     }
 
-    /// Answers the requests in progress, and then stops the node, which they need.
-    async fn stop(self) -> anyhow::Result<()> {
-        tracing::info!("stopping");
-        self.life.replica.stopping.cancel();
+    async fn drain(&self) {
         if !self.http.drain().await {
             tracing::warn!(
                 "stopping the node: some requests have not ended in time, and are cut off; their \
                  writes may still be applied, so their callers must check before retrying"
             );
         }
-        self.life.stop().await
     }
 }

@@ -1,33 +1,35 @@
 //! The two kinds of state machines that can be hosted.
 
+mod storage;
+
 use std::io::Write;
 use std::marker::PhantomData;
 use std::ops::Deref;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use raft_core::command::schema::Types;
 use raft_core::command::{Handle, Protocol, TypedAppliedCommand};
 use raft_core::error::StartError;
 use raft_core::internal::contents::BackupContents;
 use raft_core::query::Queries;
 use raft_core::{NodeBuilder, TypedNode};
-use raft_core_ops::backup::restore::contents::Content;
-use raft_core_ops::embedded::inspection::{Inspector, Subject, lines_of, write_log};
-use raft_core_ops::embedded::particulars::content_of;
+use raft_core_ops::internal::backup::restore::contents::Content;
+use raft_core_ops::internal::embedded::inspection::{Inspector, Subject, lines_of, write_log};
+use raft_core_ops::internal::embedded::particulars::content_of;
 #[cfg(feature = "tables")]
 use raft_core_redb::{RedbNode, RedbQueries, Store};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::dump;
+use crate::service::storage::Storage;
 
 pub(crate) type CommandOf<S> = <<S as Service>::Protocol as Protocol>::Command;
 pub(crate) type ReplyOf<S> = <<S as Service>::Protocol as Protocol>::Reply;
 pub(crate) type ChangeOf<S> = TypedAppliedCommand<CommandOf<S>, ReplyOf<S>>;
 
 /// A state machine with the way to start it. [`Host`](crate::Host) chooses the implementation.
-pub trait Service: 'static {
+pub trait Service: Storage<<Self as Service>::Node> + 'static {
     /// Commands and replies.
     type Protocol: Protocol;
 
@@ -42,33 +44,11 @@ pub trait Service: 'static {
 
     /// Starts a member that answers queries.
     fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Self::Node, StartError>>;
-
-    /// Works like `start`, and sets the memory of the tables if there are any.
-    #[doc(hidden)]
-    fn start_with_memory(
-        builder: NodeBuilder,
-        _cache_bytes: Option<usize>,
-        _buffer_bytes: Option<usize>,
-    ) -> BoxFuture<'static, Result<Self::Node, StartError>> {
-        Self::start(builder)
-    }
-
-    /// Writes the local state, or one table, as lines of JSON. It runs on a blocking thread.
-    #[doc(hidden)]
-    fn dump(_node: &Self::Node, _table: Option<&str>, _to: &mut dyn Write) -> anyhow::Result<()> {
-        anyhow::bail!("this kind of service cannot print its state")
-    }
-
-    /// Returns the types of the stored data, if they are checked.
-    #[doc(hidden)]
-    fn types() -> Option<Types> {
-        Self::Protocol::stored_types()
-    }
 }
 
 /// Describes a backup for the operator of a service.
 pub(crate) fn backup_content<S: Service>(backup: BackupContents) -> anyhow::Result<Content> {
-    content_of(backup, S::types())
+    content_of(backup, S::Protocol::stored_types())
 }
 
 pub(crate) fn inspector<S: Service>(node: S::Node) -> Inspector {
@@ -94,6 +74,16 @@ impl<M: Queries<Query: Serialize>> Service for InMemory<M> {
     fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<TypedNode<M>, StartError>> {
         Box::pin(builder.start_with_queries())
     }
+}
+
+impl<M: Queries<Query: Serialize>> Storage<TypedNode<M>> for InMemory<M> {
+    fn start_with_memory(
+        builder: NodeBuilder,
+        _: Option<usize>,
+        _: Option<usize>,
+    ) -> BoxFuture<'static, Result<TypedNode<M>, StartError>> {
+        Self::start(builder)
+    }
 
     fn dump(node: &TypedNode<M>, table: Option<&str>, to: &mut dyn Write) -> anyhow::Result<()> {
         anyhow::ensure!(table.is_none(), "this service has no tables; run `dump` without a name");
@@ -118,7 +108,10 @@ impl<M: RedbQueries<Query: Serialize>> Service for OnDisk<M> {
     fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<RedbNode<M>, StartError>> {
         Box::pin(Store::new().with_queries().start(builder))
     }
+}
 
+#[cfg(feature = "tables")]
+impl<M: RedbQueries<Query: Serialize>> Storage<RedbNode<M>> for OnDisk<M> {
     fn start_with_memory(
         builder: NodeBuilder,
         cache_bytes: Option<usize>,

@@ -1,19 +1,22 @@
 //! The settings of a hosted node. The doc comments of the flags are the program's help.
 
-pub(crate) mod switches;
-
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::builder::RangedI64ValueParser;
+use clap::{Args, ValueEnum, value_parser};
 use raft_core_net::{OwnNetwork, everywhere};
-use raft_core_ops::cli::assembly::REST_PORT;
-use raft_core_ops::embedded::error::{WrongSettings, require};
-use raft_core_ops::embedded::flags::{ClusterFlags, ServeFlags, address, count, duration};
+use raft_core_ops::internal::cli::assembly::REST_PORT;
+use raft_core_ops::internal::cli::{address, bounded_duration, count, own_network, size};
+use raft_core_ops::internal::embedded::flags::{ClusterFlags, ServeFlags};
+use raft_core_ops::internal::exit::{WrongSettings, require};
+use raft_core_ops::internal::settings::OptionalBoolean as _;
 
 /// The log filter, unless another one is given.
 pub(crate) const DEFAULT_LOG: &str = "info";
+
+const FOR_EACH_TOKEN: &str = "Limits of each token at this node, which are off by default";
 
 #[derive(Clone, Debug, Args)]
 #[group(skip)]
@@ -44,11 +47,23 @@ pub(crate) struct Settings {
     /// Networks in which each address counts as a caller of its own, such as 10.0.0.0/24. Write
     /// ADDRESS/32=unlimited for a proxy, which may then use all slots.
     #[arg(long, value_name = "NETWORK", value_delimiter = ',', help_heading = "Limits")]
+    #[arg(value_parser = own_network)]
     pub(crate) own_network: Vec<OwnNetwork>,
     /// Time that a command or query may take.
     #[arg(long, value_name = "TIME", default_value = "10s", help_heading = "Limits")]
-    #[arg(value_parser = duration)]
+    #[arg(value_parser = bounded_duration)]
     pub(crate) request_timeout: Duration,
+    /// Maximum number of waiting queries. One address may have half of them [default: half of
+    /// --max-connections].
+    #[arg(long, value_name = "NUMBER", value_parser = limit(), help_heading = "Limits")]
+    pub(crate) max_waits: Option<u32>,
+    #[command(flatten)]
+    pub(crate) tables: TableMemory,
+    #[command(flatten)]
+    pub(crate) quotas: TokenLimits,
+    /// Log caller, route, status, position and duration of each request.
+    #[arg(long, alone_means = "true", help_heading = "Logs")]
+    pub(crate) access_log: Option<bool>,
     /// Log filter, such as `info,raft_core=debug`.
     #[arg(long, value_name = "FILTER", default_value = DEFAULT_LOG, help_heading = "Logs")]
     pub(crate) log: String,
@@ -57,10 +72,47 @@ pub(crate) struct Settings {
     pub(crate) log_format: LogFormat,
 }
 
+#[derive(Clone, Copy, Debug, Args)]
+#[group(skip)]
+pub(crate) struct TableMemory {
+    /// Memory for the pages of the tables, if the service has tables [default: 16MiB].
+    #[arg(long, value_name = "SIZE", value_parser = size, help_heading = "Limits")]
+    pub(crate) table_cache_bytes: Option<u64>,
+    /// Memory for changes on their way to the tables. More makes scattered writes faster, and the
+    /// start after a kill slower; 0 turns the buffer off [default: 48MiB].
+    #[arg(long, value_name = "SIZE", value_parser = size, help_heading = "Limits")]
+    pub(crate) table_buffer_bytes: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, Args)]
+#[group(skip)]
+pub(crate) struct TokenLimits {
+    /// Requests a second. As many may come at once.
+    #[arg(long, value_name = "NUMBER", value_parser = limit(), help_heading = FOR_EACH_TOKEN)]
+    pub(crate) token_rate: Option<u32>,
+    /// Requests in progress.
+    #[arg(long, value_name = "NUMBER", value_parser = limit(), help_heading = FOR_EACH_TOKEN)]
+    pub(crate) token_requests: Option<u32>,
+    /// Waiting queries.
+    #[arg(long, value_name = "NUMBER", value_parser = limit(), help_heading = FOR_EACH_TOKEN)]
+    pub(crate) token_waits: Option<u32>,
+    /// Open change feeds.
+    #[arg(long, value_name = "NUMBER", value_parser = limit(), help_heading = FOR_EACH_TOKEN)]
+    pub(crate) token_feeds: Option<u32>,
+    /// New idempotency keys within the shortest life of a key: five minutes, or --idempotency-ttl.
+    #[arg(long, value_name = "NUMBER", value_parser = limit(), help_heading = FOR_EACH_TOKEN)]
+    pub(crate) token_keys: Option<u32>,
+}
+
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum LogFormat {
+    #[value(alias = "pretty")]
     Text,
     Json,
+}
+
+fn limit() -> RangedI64ValueParser<u32> {
+    value_parser!(u32).range(1..=100_000_000)
 }
 
 impl ServeFlags for Settings {

@@ -16,14 +16,14 @@ use axum::extract::ConnectInfo;
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
 use axum::http::{HeaderMap, Method, Request, StatusCode, request};
 use axum::response::Response;
-use clap::FromArgMatches as _;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use raft_core::{NodeBuilder, ReadLevel};
-use raft_core_ops::embedded::flags::ServeFlags as _;
-use raft_core_ops::embedded::launch::Started;
-use raft_core_ops::embedded::replica::Replica;
-use raft_core_ops::http::connection::{Connection, Purpose};
+use raft_core_ops::internal::embedded::flags::ServeFlags as _;
+use raft_core_ops::internal::embedded::launch::Started;
+use raft_core_ops::internal::embedded::replica::Replica;
+use raft_core_ops::internal::http::connection::{Connection, Purpose};
+use raft_core_ops::internal::sources::beside;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -104,15 +104,16 @@ impl TestHost {
         let all = definition(application).try_get_matches_from(line)?;
         let flags = all.subcommand_matches("serve").unwrap_or(&all);
         let directory = tempfile::tempdir()?;
-        let mut settings = Settings::from_arg_matches(flags)?;
+        let mut settings = beside::parse::<Settings>(flags)?;
         settings.cluster.node.data.data_dir.get_or_insert_with(|| directory.path().join("data"));
         let token_file = directory.path().join("tokens");
         std::fs::write(&token_file, "")?;
         let tokens = Arc::new(Tokens::open(Some(token_file.clone()), application.scopes())?);
 
-        let config = settings.config(program, flags)?;
+        let config = settings.config(program)?;
         let builder = NodeBuilder::from(config.clone());
-        let Started { node, own: make_router, .. } = application.start(builder, flags).await?;
+        let Started { node, own: make_router, .. } =
+            application.start(builder, settings.tables, flags).await?;
         node.bootstrap().await?;
         node.wait_for_read(ReadLevel::Linearizable, START_TIMEOUT).await?;
         let keys = settings.cluster.key_flags();
@@ -125,7 +126,7 @@ impl TestHost {
             replica.node.wait_for_read(ReadLevel::Linearizable, START_TIMEOUT).await?;
             tokio::task::yield_now().await;
         }
-        let gateway = Gateway::new(&replica, &tokens, &settings, flags, application.document());
+        let gateway = Gateway::new(&replica, &tokens, &settings, application.document());
         let slot = gateway.slots.connections.admit(Ipv4Addr::LOCALHOST.into())?;
         let from = (Ipv4Addr::LOCALHOST, 0).into();
         let connection = Connection::new(from, slot.into(), Purpose::Clients);

@@ -244,8 +244,7 @@ impl Files {
     }
 
     fn replace(&self, files: &[(&Path, &[u8])]) -> Result<(), CertificateError> {
-        writing::replace_all(files, self.program.on_failed_rollback)
-            .map_err(|(path, source)| at(path)(source))
+        writing::replace_all(files).map_err(|(path, source)| at(path)(source))
     }
 
     /// Returns the name that the authority's certificate has until its key is stored.

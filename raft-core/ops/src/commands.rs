@@ -2,8 +2,8 @@
 //! flags are the programs' help.
 //!
 //! Each program flattens [`Command`] into its own, and says in `particulars.rs` what differs. It
-//! declares `member`, `certs`, `doctor`, `status` and `health` itself, because it has flags or
-//! output of its own there, and calls this crate for the rest.
+//! declares `member`, `certs`, `doctor`, `status` and `health` itself, so that it can add flags and
+//! subcommands to those of this crate.
 
 mod backup;
 mod backups;
@@ -12,6 +12,8 @@ mod maintenance;
 pub mod member;
 pub mod particulars;
 pub mod restore;
+pub mod status;
+pub mod target;
 mod try_restore;
 
 use std::path::PathBuf;
@@ -24,27 +26,28 @@ use crate::backup::restore::trial::Load;
 use crate::backup::store::input::IdentityFlag;
 use crate::commands::backup::BackupArgs;
 use crate::commands::member::ChangeArgs;
-use crate::commands::particulars::{Destination, Particulars, Target};
+use crate::commands::particulars::{Destination, Particulars};
 use crate::commands::restore::{RecoverArgs, RestoreArgs};
+use crate::commands::target::Target;
 use crate::commands::try_restore::TrialFlags;
 
 /// Beginning of the ids of flags that make a command do something else.
-pub const ACTION: &str = "action:";
+pub(crate) const ACTION: &str = "action:";
 
 /// Id of the argument of `backups`, whose default each program takes from its `--backup-dir`.
-pub const BACKUPS_PATH: &str = "backups_path";
+pub(crate) const BACKUPS_PATH: &str = "backups_path";
 
 #[derive(Debug, Subcommand)]
-pub enum Command<T: Target, D: Destination> {
+pub enum Command<D: Destination> {
     /// Hand leadership to another voter.
     Transfer {
         /// Name or id of the new leader [default: the voter that keeps up best].
         member: Option<String>,
         #[command(flatten)]
-        how: ChangeArgs<T>,
+        how: ChangeArgs,
     },
     /// Back up the cluster's data to one file, from a running or a stopped member.
-    Backup(BackupArgs<T>),
+    Backup(BackupArgs),
     /// Verify and list backups with what they hold, the newest last. Nothing needs to run. Exits
     /// with 1 if one is damaged, or if there is none.
     Backups {
@@ -71,7 +74,7 @@ pub enum Command<T: Target, D: Destination> {
         /// For example `debug` or `info,raft_core=debug`; `default` is the filter without --log.
         filter: Option<String>,
         #[command(flatten)]
-        target: T,
+        target: Target,
     },
     /// Move log time forward to the clocks, if `status` says that it is behind. This cannot be
     /// undone.
@@ -80,11 +83,11 @@ pub enum Command<T: Target, D: Destination> {
         #[arg(long)]
         yes: bool,
         #[command(flatten)]
-        target: T,
+        target: Target,
     },
 }
 
-impl<T: Target, D: Destination> Command<T, D> {
+impl<D: Destination> Command<D> {
     /// Runs the command. It may block, which delays nothing: the process does no other work.
     pub async fn run(self, of: &Particulars, load: Load<'_>) -> anyhow::Result<ExitCode> {
         match self {

@@ -1,34 +1,29 @@
-//! A node with its flags and the operator's commands. `raft_core_host::embedded` shows it to users.
+//! The node and the commands of a hosted service or an embedder.
 //!
-//! `launch.rs` checks the settings (`flags.rs`, `switches.rs`) and starts a node, which `life.rs`
-//! then runs, with `hooks.rs` for its log and `admin.rs` for further commands (`commands.rs`).
-//! `operator.rs` offers these parts to an embedder, and the host calls them directly.
+//! `launch.rs` checks the settings (`flags.rs`) and starts a node, which `life.rs` then runs, with
+//! `admin.rs` for further commands (`commands.rs`). `operator.rs` offers these parts to an
+//! embedder, and the host calls them directly.
 
 #![expect(missing_debug_implementations, reason = "most of these types are only for the host")]
 
 mod admin;
 mod apart;
-mod certs;
 pub mod commands;
-pub mod error;
+#[warn(missing_docs)]
+pub(crate) mod error;
 pub mod flags;
-pub mod hooks;
 pub mod inspection;
 pub mod json_line;
 mod key_limits;
 pub mod launch;
 pub mod listing;
-mod operator;
+#[warn(missing_docs)]
+pub(crate) mod operator;
 pub mod particulars;
 pub mod replica;
-mod running;
-mod settings;
-pub mod sources;
-mod status;
-pub mod switches;
+#[warn(missing_docs)]
+pub(crate) mod running;
+#[warn(missing_docs)]
+pub(crate) mod settings;
+mod threads;
 mod upgrade;
-
-pub use error::Error;
-pub use operator::{Operator, OperatorCommand};
-pub use running::Running;
-pub use settings::Settings;

@@ -1,8 +1,11 @@
 //! What it takes to operate a raft-core service. `raft-core-host` and Telegraph's manager are both
 //! built from these parts, which need Unix. **This crate is internal**: use `raft-core-host`.
 //!
+//! The items at its root are those of `raft_core_host::embedded`, and `internal.rs` has the rest.
+//!
+//! `settings.rs` has the flags of every node, and `sources.rs` fills them from variables and files.
 //! `life.rs` starts, runs and stops a node, and `tasks.rs` watches its background tasks.
-//! `embedded.rs` adds the flags and commands with which a hosted service or an embedder does that.
+//! `embedded.rs` adds what a hosted service and an embedder have, and the manager has not.
 //!
 //! # The life of an operator's command
 //!
@@ -17,27 +20,27 @@
 //!
 //! It defines no route.
 
+#![allow(missing_docs, reason = "only the items at the root are for users")]
+
+mod admin;
+mod backup;
+mod certs;
+mod cli;
+mod clock;
+mod commands;
+mod doctor;
+mod embedded;
+mod exit;
+mod http;
 #[doc(hidden)]
-pub mod admin;
-#[doc(hidden)]
-pub mod backup;
-#[doc(hidden)]
-pub mod certs;
-#[doc(hidden)]
-pub mod cli;
-#[doc(hidden)]
-pub mod clock;
-#[doc(hidden)]
-pub mod commands;
-#[doc(hidden)]
-pub mod doctor;
-#[doc(hidden)]
-pub mod embedded;
-#[doc(hidden)]
-pub mod http;
-#[doc(hidden)]
-pub mod life;
-#[doc(hidden)]
-pub mod program;
-#[doc(hidden)]
-pub mod tasks;
+pub mod internal;
+mod life;
+mod program;
+mod settings;
+mod sources;
+mod tasks;
+
+pub use embedded::error::Error;
+pub use embedded::operator::{Operator, OperatorCommand};
+pub use embedded::running::Running;
+pub use embedded::settings::Settings;

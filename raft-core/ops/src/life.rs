@@ -2,22 +2,23 @@
 //!
 //! `start.rs` prepares the data directory and opens the socket. [`Life`] then runs the tasks that
 //! every node has, and stops the node. `service.rs` answers the operator, and `act.rs` records what
-//! the operator does.
+//! the operator does. `serve.rs` has the loop of a whole process, which may run several lives.
 
 pub mod act;
+pub mod serve;
 pub mod service;
 pub mod start;
 mod system;
 
 use std::future::pending;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use anyhow::{Context as _, anyhow};
 use futures_util::FutureExt as _;
 use raft_core::error::{BootstrapError, StopReason};
-use raft_core::offline::error::OfflineError;
 use raft_core::{Config, Node, Tls};
 use raft_core_base::metrics::{Family, Page};
 use rustls::ServerConfig;
@@ -25,7 +26,7 @@ use telegraph_proto::admin::{Check, ManagerStatus};
 use tokio::net::UnixListener;
 use tokio::sync::SetOnce;
 use tokio::task::coop::unconstrained;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::Request;
 use tonic::service::Routes;
@@ -35,9 +36,9 @@ use tonic::transport::server::UdsConnectInfo;
 use crate::admin::rivals::{Neighbourhood, rivals_of};
 use crate::admin::status::{self, Describe};
 use crate::admin::{departure, observations, socket};
-use crate::backup::scheduler::plain_backups::Notice;
 use crate::backup::scheduler::{BackupPlan, WATCH};
 use crate::certs::tls::TlsError;
+use crate::exit::Replaced;
 use crate::http::listener::Listener;
 use crate::life::act::{Act, Record, Recorded};
 use crate::program::Program;
@@ -48,31 +49,6 @@ pub const ADMIN_SOCKET: &str = "admin-socket";
 
 /// Time between two searches for another cluster.
 const RIVAL_PAUSE: Duration = Duration::from_secs(15);
-
-/// What differs between the nodes of the programs.
-#[derive(Debug)]
-pub struct Hooks {
-    /// Maximum time for the node to stop.
-    pub stop_timeout: Duration,
-    /// Returns the remedy for a refusal by another member.
-    pub advise: fn(&str) -> Option<&'static str>,
-    /// Moves the files of a node that was replaced out of the way. Blocks.
-    pub set_aside: fn(&Path) -> Result<(), OfflineError>,
-    pub record: Record,
-    pub log: fn(Event<'_>),
-    /// Logs that a task has ended too early.
-    pub log_end: fn(task: &str, why: &str),
-}
-
-/// Something that a program logs, under a target of its own.
-#[derive(Debug)]
-pub enum Event<'a> {
-    Backup(Notice<'a>),
-    CertificateFailed(&'a TlsError),
-    /// The node has no place in its cluster.
-    Refused(&'a BootstrapError),
-    TasksOutlastStop,
-}
 
 /// The reason why a node cannot go on.
 #[derive(Debug)]
@@ -95,7 +71,7 @@ pub struct Life {
     pub stopping: CancellationToken,
     /// Time in which a quorum should answer, also across an election.
     pub quorum_timeout: Duration,
-    hooks: &'static Hooks,
+    record: Record,
     neighbourhood: Neighbourhood,
     /// Nodes of other clusters that have answered the last search.
     rival_nodes: AtomicUsize,
@@ -108,12 +84,12 @@ impl Life {
     pub fn new(
         node: Node,
         program: Program,
-        hooks: &'static Hooks,
+        record: Record,
         config: &Config,
         backups: BackupPlan,
         quorum_timeout: Duration,
     ) -> Arc<Life> {
-        let tasks = Tasks::new(node.task_errors().clone(), hooks.log_end);
+        let tasks = Tasks::new(node.task_errors().clone());
         Arc::new(Life {
             node,
             program,
@@ -122,7 +98,7 @@ impl Life {
             stopping: tasks.stopping.clone(),
             tasks,
             quorum_timeout,
-            hooks,
+            record,
             neighbourhood: Neighbourhood::of(config),
             rival_nodes: AtomicUsize::new(0),
             stop_requested: AtomicBool::new(false),
@@ -139,7 +115,11 @@ impl Life {
                 // The node reports the reason.
                 Err(BootstrapError::Stopped(_)) => {}
                 Err(error) => {
-                    (life.hooks.log)(Event::Refused(&error));
+                    tracing::error!(
+                        %error,
+                        "failed to form or join the cluster, and stopping; correct the cause, then \
+                         start again"
+                    );
                     life.stopping.cancel();
                     life.refusal.set(Arc::new(error)).expect("a node is formed once");
                 }
@@ -187,11 +167,8 @@ impl Life {
 
     /// Makes the scheduled backups. The names of plain files begin with `name`.
     pub fn make_backups(&self, name: &'static str) {
-        let log = self.hooks.log;
-        let report = move |notice: Notice<'_>| log(Event::Backup(notice));
         if !self.backups.is_empty() {
-            let making =
-                self.backups.clone().run(self.node.clone(), self.tasks.clone(), name, report);
+            let making = self.backups.clone().run(self.node.clone(), self.tasks.clone(), name);
             self.tasks.spawn(WATCH, making);
         }
     }
@@ -211,7 +188,7 @@ impl Life {
         configure: fn(&Tls) -> Result<ServerConfig, TlsError>,
     ) {
         const TASK: &str = "https-reload";
-        let (errors, log) = (self.node.task_errors().clone(), self.hooks.log);
+        let errors = self.node.task_errors().clone();
         let mut in_force = self.node.watch_tls();
         self.tasks.spawn(TASK, async move {
             while in_force.changed().await.is_ok() {
@@ -220,7 +197,11 @@ impl Life {
                 errors.record(TASK, "renew the HTTPS certificate", &renewed);
                 match renewed {
                     Ok(tls) => https.replace_certificate(tls),
-                    Err(error) => log(Event::CertificateFailed(&error)),
+                    Err(error) => tracing::error!(
+                        %error,
+                        "failed to renew the HTTPS certificate; still using the old one, so check \
+                         the files of --cert and --key"
+                    ),
                 }
             }
             // The node has no certificate, or has stopped.
@@ -238,7 +219,7 @@ impl Life {
         // Only the program knows of its stop and its flags.
         running.is_met &= !self.stopping.is_cancelled();
         let refusal = self.node.internal().refusals().into_iter().next();
-        if let Some(advice) = refusal.and_then(|(_, why)| (self.hooks.advise)(&why)) {
+        if let Some(advice) = refusal.and_then(|(_, why)| (self.program.advise)(&why)) {
             member.detail = format!("{}. {advice}", member.detail);
         }
         if self.node.internal().is_fenced() {
@@ -265,7 +246,7 @@ impl Life {
         let peer = request.extensions().get::<UdsConnectInfo>().and_then(|info| info.peer_cred);
         let pid = peer.and_then(|peer| peer.pid()?.try_into().ok());
         let act = Act::new(name, subject.into(), peer.map(|peer| peer.uid()), pid);
-        Recorded { act, data_dir: self.data_dir.clone(), record: self.hooks.record }
+        Recorded { act, data_dir: self.data_dir.clone(), record: self.record }
     }
 
     /// Waits until the node cannot go on.
@@ -280,7 +261,7 @@ impl Life {
     }
 
     /// Returns what [`Life::ended`] would return at once.
-    pub fn end(&self) -> Option<End> {
+    fn end(&self) -> Option<End> {
         unconstrained(self.ended()).now_or_never()
     }
 
@@ -288,12 +269,38 @@ impl Life {
         matches!(self.end(), Some(End::Stopped(StopReason::Removed)))
     }
 
-    /// Announces the stop to the others, and waits while the quorum needs this node. `on_wait` is
-    /// called once, if it has to wait.
-    pub async fn wait_until_expendable(&self, describe: Describe<'_>, on_wait: fn()) {
+    /// Returns whether the node has ended because another one has taken its name.
+    fn was_replaced(&self) -> bool {
+        self.was_removed() && self.node.internal().is_replaced()
+    }
+
+    /// Announces the stop to the others, and waits up to `limit` while the quorum needs this node.
+    pub(crate) async fn linger(&self, describe: Describe<'_>, limit: Duration) {
         self.stop_requested.store(true, Ordering::Relaxed);
-        Box::pin(departure::wait_until_expendable(&self.node, self.program, describe, on_wait))
-            .await;
+        let waiting =
+            Box::pin(departure::wait_until_expendable(&self.node, self.program, describe));
+        tokio::select! {
+            biased;
+            _ = self.ended() => {}
+            _ = timeout(limit, waiting) => {}
+        }
+    }
+
+    /// Stops the node, and returns its failure if it had one. After [`Replaced`], call
+    /// [`set_aside`](start::set_aside), so that the next start joins the cluster again.
+    pub(crate) async fn conclude(&self) -> anyhow::Result<()> {
+        // Neither this stop nor an earlier one may be taken for a failure.
+        let failure = self.end().filter(|_| !self.tasks.stop.is_cancelled());
+        let stopped = self.stop().await;
+
+        let noun = self.program.noun;
+        match failure {
+            None => Ok(stopped?),
+            Some(_) if self.was_replaced() => Err(Replaced { noun }.into()),
+            Some(End::Stopped(reason)) => Err(reason.into()),
+            Some(End::Refused(error)) => Err(error).context("the cluster was not formed"),
+            Some(End::Failed(why)) => Err(anyhow!("the {noun} must be restarted: {why}")),
+        }
     }
 
     /// Ends the tasks, and then stops the node, which they need.
@@ -303,12 +310,14 @@ impl Life {
             socket::note_removal(&self.data_dir);
         }
         self.stop_tasks().await;
-        self.node.shutdown_within(self.hooks.stop_timeout).await
+        self.node.shutdown_within(self.program.stop_timeout).await
     }
 
     pub async fn stop_tasks(&self) {
         if !self.tasks.end().await {
-            (self.hooks.log)(Event::TasksOutlastStop);
+            tracing::warn!(
+                "shutdown timed out waiting for a task or an operator's command; stopping anyway"
+            );
         }
     }
 }

@@ -1,15 +1,14 @@
 //! What differs between the programs that use this crate.
 
-use std::io;
-use std::path::Path;
+use std::time::Duration;
 
 /// Advice for a node that cannot start because its data is damaged.
-pub const DAMAGED_DATA: &str = "\
+pub(crate) const DAMAGED_DATA: &str = "\
     A restart cannot help. If the other members have a leader, move the whole data directory aside \
     and start again under the same --name, and this member takes its former place. If they have \
     none, or if the member list is static, follow docs/operating/runbook.md instead";
 
-/// The names by which a program appears in messages and certificates.
+/// The names by which a program appears in messages and certificates, and what its nodes need.
 #[derive(Clone, Copy, Debug)]
 pub struct Program {
     /// Name of the command, and the DNS name that the certificates of all nodes have in common.
@@ -20,15 +19,31 @@ pub struct Program {
     pub noun: &'static str,
     /// Common name of the CAs that it creates.
     pub authority: &'static str,
-    /// Reports a certificate file that could not be rolled back when the next one failed.
-    pub on_failed_rollback: fn(&Path, &io::Error),
+    /// Files and folders of the state machine in the data directory.
+    pub machine_files: &'static [&'static str],
+    /// Maximum time for a node to stop.
+    pub stop_timeout: Duration,
+    /// Returns the remedy for a refusal by another member.
+    pub advise: fn(&str) -> Option<&'static str>,
+}
+
+impl Program {
+    /// Describes a hosted service or an embedder.
+    #[must_use]
+    pub const fn service(name: &'static str) -> Program {
+        Program {
+            name,
+            command: name,
+            noun: "node",
+            authority: "raft-core cluster authority",
+            machine_files: &["tables.redb", "tables.damaged"],
+            // Tables flush their write buffer in this time.
+            stop_timeout: Duration::from_mins(2),
+            advise: |_| None,
+        }
+    }
 }
 
 #[cfg(test)]
-pub(crate) const EXAMPLE: Program = Program {
-    name: "example",
-    command: "example",
-    noun: "node",
-    authority: "Example authority",
-    on_failed_rollback: |_, _| {},
-};
+pub(crate) const EXAMPLE: Program =
+    Program { authority: "Example authority", ..Program::service("example") };

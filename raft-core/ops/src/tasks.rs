@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// Maximum time for the last task of a stopped node to end.
-pub const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The tasks of one node; cheap to clone.
 #[derive(Clone, Debug)]
@@ -27,7 +27,6 @@ pub struct Tasks {
     tracker: TaskTracker,
     ended: watch::Sender<Vec<Ended>>,
     errors: TaskErrors,
-    log: fn(task: &str, why: &str),
 }
 
 /// A task that has ended too early.
@@ -39,10 +38,10 @@ pub(crate) struct Ended {
 }
 
 impl Tasks {
-    pub(crate) fn new(errors: TaskErrors, log: fn(&str, &str)) -> Tasks {
+    pub(crate) fn new(errors: TaskErrors) -> Tasks {
         let (stop, tracker, ended) =
             (CancellationToken::new(), TaskTracker::new(), Default::default());
-        Tasks { stopping: stop.child_token(), stop, tracker, ended, errors, log }
+        Tasks { stopping: stop.child_token(), stop, tracker, ended, errors }
     }
 
     /// Runs a task that must last until the stop, and drops it then. The node goes on without it.
@@ -66,7 +65,7 @@ impl Tasks {
         let running = tokio::spawn(task.boxed());
         let tasks = self.clone();
         self.tracker.spawn(async move {
-            let why = match running.await {
+            let error = match running.await {
                 Ok(Ok(())) => "it stopped unexpectedly".to_owned(),
                 Ok(Err(error)) => error.to_string(),
                 Err(error) => error.to_string(),
@@ -76,10 +75,10 @@ impl Tasks {
             }
 
             // The log comes last, because it may be what has panicked.
-            tasks.errors.fail(name, format!("the task has ended until the next start: {why}"));
-            let ended = Ended { task: name, is_vital, why: why.clone() };
+            tasks.errors.fail(name, format!("the task has ended until the next start: {error}"));
+            let ended = Ended { task: name, is_vital, why: error.clone() };
             tasks.ended.send_modify(|all| all.push(ended));
-            (tasks.log)(name, &why);
+            tracing::error!(task = name, error, "a background task has ended; restart the node");
         });
     }
 
@@ -111,7 +110,7 @@ mod tests {
     #[tokio::test]
     async fn a_task_that_panics_or_ends_before_its_time_is_told_and_others_are_not() {
         let errors = TaskErrors::default();
-        let tasks = Tasks::new(errors.clone(), |_, _| panic!("the log is closed"));
+        let tasks = Tasks::new(errors.clone());
         tasks.spawn("formation", pending());
         tasks.spawn("backup", async { panic!("out of range") });
         tasks.spawn("door", async {});

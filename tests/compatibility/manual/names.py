@@ -88,7 +88,7 @@ def words_of_product(root: Path) -> set[str]:
     return {word for file in files for word in re.findall(r"[\w-]+", file.read_text("utf-8"))}
 
 
-def lost_from_sources(text: str, release: Path) -> list[str]:
+def lost_from_sources(text: str, release: Path, programs: Path) -> list[str]:
     """Finds the metrics, and the flags and variables that no help shows, as those of scripts."""
     old = words_of_product(release)
     names = set(FLAG.findall(text)) | set(VARIABLE.findall(text))
@@ -97,8 +97,9 @@ def lost_from_sources(text: str, release: Path) -> list[str]:
         endings = [metric.split("_", parts)[-1] for parts in range(3)]
         names.add(next((it for it in endings if it in old), metric))
 
-    # A hosted service derives its variables from its flags, and its help shows them.
-    named = {it for it in names & old if not it.startswith("SEATS_")}
+    # Hosts and managers derive their variables from their flags, and their help shows them.
+    derived = offered(programs / "telegraph-manager")
+    named = {it for it in names & old if not it.startswith("SEATS_") and it not in derived}
     print(f"sources: {len(named)} metrics, flags and variables")
     return list(named - words_of_product(Path.cwd()))
 
@@ -149,7 +150,7 @@ def main() -> None:
     release, pages, programs, built = (Path(argument) for argument in sys.argv[1:])
     text = manual(pages)
     lost = lost_from_programs(text, release / "programs", programs)
-    lost += lost_from_sources(text, release / "source")
+    lost += lost_from_sources(text, release / "source", programs)
     lost += lost_from_crates(text, built)
     if lost:
         sys.exit("The manual of the release names what is gone:\n  " + "\n  ".join(sorted(lost)))

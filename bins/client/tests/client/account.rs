@@ -100,7 +100,8 @@ async fn who_was_refused_without_an_invitation_registers_with_one() {
     let refused = client.register(&name("alice"), &password(PASSWORD)).await.unwrap_err();
     assert!(refused.to_string().contains("by invitation"), "{refused}");
     manager.wait_until_ready().await;
-    let mut operator = telegraph_service::admin::connect(&site.data_dir(1)).await.unwrap();
+    let mut operator =
+        telegraph_service::internal::admin::connect(&site.data_dir(1)).await.unwrap();
     let request = InviteRequest { lifetime_ms: 3_600_000, reason: String::new() };
     let code = Secret(operator.invite(request).await.unwrap().into_inner().code);
     client.register_invited(&name("alice"), &password(PASSWORD), Some(code)).await.unwrap();

@@ -43,7 +43,8 @@ async fn a_link_with_a_code_admits_one_person_who_then_has_the_inviters_key() {
     manager.wait_until_ready().await;
     let _alice = alice.run();
     assert_eq!(json(&alice.does(&["invite", "--json"]))["code"], "error-code-needed");
-    let mut operator = telegraph_service::admin::connect(&site.data_dir(1)).await.unwrap();
+    let mut operator =
+        telegraph_service::internal::admin::connect(&site.data_dir(1)).await.unwrap();
     let request = InviteRequest { lifetime_ms: 3_600_000, reason: String::new() };
     let secret = operator.invite(request).await.unwrap().into_inner().code;
     let addresses = format!("{},{}", free_address(), site.rest_address());

@@ -1,9 +1,12 @@
 //! `account`: users' accounts and invitations, through the socket of a running manager.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use chrono::{DateTime, Local};
 use clap::{Args, Subcommand};
+use raft_core_ops::internal::cli::duration;
+use raft_core_ops::internal::commands::target::Target;
 use serde_json::{Value, json};
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{
@@ -12,22 +15,21 @@ use telegraph_proto::admin::{
 };
 use telegraph_proto::invitation::{Fields, PREFIX};
 use telegraph_proto::text::printable;
-use telegraph_service::operator::particulars::refusal;
+use telegraph_service::internal::admin::connect;
+use telegraph_service::internal::operator::particulars::refusal;
 
 use crate::print;
-use crate::settings::args::SocketArgs;
-use crate::settings::flags::DurationFlag;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AccountCommand {
     /// List all accounts by name. With --json, one object per line.
-    List(SocketArgs),
+    List(Target),
     /// Show an account with its live sessions.
     Show {
         /// Username or account id.
         account: String,
         #[command(flatten)]
-        socket: SocketArgs,
+        socket: Target,
     },
     /// End the sessions of an account, and refuse its logins and recoveries.
     Disable(ActArgs),
@@ -49,20 +51,20 @@ pub(crate) enum AccountCommand {
         #[arg(long)]
         link: bool,
         /// Time for which the code is valid, from 1s to 400d.
-        #[arg(long, value_name = "TIME", default_value = "7d")]
-        valid_for: DurationFlag,
+        #[arg(long, value_name = "TIME", default_value = "7d", value_parser = duration)]
+        valid_for: Duration,
         /// Text for the audit log, for example the name of the invited person.
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
         #[command(flatten)]
-        socket: SocketArgs,
+        socket: Target,
     },
     /// Make an unused invitation invalid.
     RevokeInvitation {
         /// The code or the link that `account invite` printed.
         code: String,
         #[command(flatten)]
-        socket: SocketArgs,
+        socket: Target,
     },
 }
 
@@ -74,7 +76,7 @@ pub(crate) struct ActArgs {
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     #[command(flatten)]
-    socket: SocketArgs,
+    socket: Target,
 }
 
 /// Runs a command of `account`.
@@ -88,15 +90,10 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
             change(act, Action::EndSessions, "is logged out of all sessions").await?;
         }
         AccountCommand::Delete { act, .. } => change(act, Action::Delete, "is deleted").await?,
-        AccountCommand::Invite {
-            link: wants_link,
-            valid_for: DurationFlag(time),
-            reason,
-            socket,
-        } => {
+        AccountCommand::Invite { link: wants_link, valid_for: time, reason, socket } => {
             let lifetime_ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
             let request = InviteRequest { lifetime_ms, reason: reason.unwrap_or_default() };
-            let invited = socket.connect().await?.invite(request).await;
+            let invited = connect(&socket.data_dir()).await?.invite(request).await;
             let Invitation { code, link } = invited.map_err(refusal)?.into_inner();
             let text = if wants_link { &link } else { &code };
             anyhow::ensure!(
@@ -107,7 +104,7 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
             print::result(socket.json, &json!({ "code": code, "link": link }), text);
         }
         AccountCommand::RevokeInvitation { code, socket } => {
-            let mut manager = socket.connect().await?;
+            let mut manager = connect(&socket.data_dir()).await?;
             let linked = code.trim().strip_prefix(PREFIX).map(str::to_ascii_uppercase);
             let code = linked.and_then(|it| Fields::read(&it)?.code).unwrap_or(code);
             manager
@@ -125,18 +122,18 @@ async fn change(act: ActArgs, action: Action, done: &str) -> anyhow::Result<()> 
     let text = format!("{account} {done}");
     let request =
         ChangeAccountRequest { account, action: action.into(), reason: reason.unwrap_or_default() };
-    let mut manager = socket.connect().await?;
+    let mut manager = connect(&socket.data_dir()).await?;
     manager.change_account(request).await.map_err(refusal)?;
     print::result(socket.json, &json!({ "done": true }), &text);
     Ok(())
 }
 
 /// Prints page by page, so that a million accounts need no more memory than a hundred.
-async fn list(socket: &SocketArgs) -> anyhow::Result<()> {
+async fn list(socket: &Target) -> anyhow::Result<()> {
     let row = |name: &str, state: &str, created: &str, seen: &str| {
         format!("{name:32}  {state:8}  {created:25}  {seen}")
     };
-    let mut manager = socket.connect().await?;
+    let mut manager = connect(&socket.data_dir()).await?;
     let mut after = String::new();
     loop {
         let is_first = after.is_empty();
@@ -161,8 +158,8 @@ async fn list(socket: &SocketArgs) -> anyhow::Result<()> {
     }
 }
 
-async fn show(account: String, socket: &SocketArgs) -> anyhow::Result<()> {
-    let mut manager = socket.connect().await?;
+async fn show(account: String, socket: &Target) -> anyhow::Result<()> {
+    let mut manager = connect(&socket.data_dir()).await?;
     let account = manager.describe_account(DescribeAccountRequest { account }).await;
     let account = account.map_err(refusal)?.into_inner();
     let mut lines = vec![

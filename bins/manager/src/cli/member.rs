@@ -3,18 +3,17 @@
 use std::process::ExitCode;
 
 use clap::Subcommand;
-use raft_core_ops::commands::member::{self, ChangeArgs};
+use raft_core_ops::internal::commands::member::{self, ChangeArgs};
 use telegraph_proto::admin::NewMember;
 use telegraph_proto::admin::change_request::Change;
-use telegraph_service::operator::particulars::MANAGER;
+use telegraph_service::internal::operator::particulars::MANAGER;
 
-use crate::settings::args::SocketArgs;
 use crate::settings::members::MemberFlag;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MemberCommand {
     #[command(flatten)]
-    Common(member::MemberCommand<SocketArgs>),
+    Common(member::MemberCommand),
     /// Admit a manager of a fixed list (--member). It receives the data, but has no vote until it
     /// is promoted. A manager with a name (--name) needs no such command: start it, and it joins.
     Add {
@@ -22,7 +21,7 @@ pub(crate) enum MemberCommand {
         #[arg(value_name = "ID=RAFT/REST")]
         manager: MemberFlag,
         #[command(flatten)]
-        change: ChangeArgs<SocketArgs>,
+        change: ChangeArgs,
     },
 }
 

@@ -8,16 +8,17 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use raft_core_base::disk::text;
+use raft_core_ops::internal::cli::duration;
+use raft_core_ops::internal::commands::certs::Directory;
+use raft_core_ops::internal::commands::target::Target;
 use serde_json::json;
 use telegraph_proto::roster::{Roster, fingerprints};
-use telegraph_service::operator::roster;
-use telegraph_service::operator::roster::draft::{Draft, describe};
-use telegraph_service::operator::roster::signer::{self, Choices, Signer};
+use telegraph_service::internal::operator::roster;
+use telegraph_service::internal::operator::roster::draft::{Draft, describe};
+use telegraph_service::internal::operator::roster::signer::{self, Choices, Signer};
 
-use crate::cli::certs::FilesArgs;
+use crate::cli::certs::files_in;
 use crate::print;
-use crate::settings::args::SocketArgs;
-use crate::settings::flags::DurationFlag;
 
 /// Pause of `--every` after a failure, and its shortest one.
 const RETRY: Duration = Duration::from_secs(2);
@@ -30,10 +31,10 @@ pub(crate) enum UpgradeCommand {
     /// Wait until the key log has all accounts. The leader adds those of older releases by itself.
     Finish {
         #[command(flatten)]
-        socket: SocketArgs,
+        socket: Target,
         /// Maximum time to wait. Once begun, the managers go on by themselves.
-        #[arg(long, value_name = "TIME", default_value = "30m")]
-        timeout: DurationFlag,
+        #[arg(long, value_name = "TIME", default_value = "30m", value_parser = duration)]
+        timeout: Duration,
     },
 }
 
@@ -69,10 +70,10 @@ pub(crate) enum RosterCommand {
 #[derive(Debug, Args)]
 pub(crate) struct ManagerArgs {
     #[command(flatten)]
-    socket: SocketArgs,
+    socket: Target,
     /// Maximum time to wait for each answer.
-    #[arg(long, value_name = "TIME", default_value = "1m")]
-    timeout: DurationFlag,
+    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = duration)]
+    timeout: Duration,
 }
 
 #[derive(Debug, Args)]
@@ -85,17 +86,17 @@ pub(crate) struct RenewArgs {
     #[arg(long, value_name = "DIR", num_args = 1..)]
     compare: Vec<PathBuf>,
     /// Keep trying for this time, while managers start and form their cluster.
-    #[arg(long, value_name = "TIME")]
-    wait: Option<DurationFlag>,
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    wait: Option<Duration>,
     /// Keep running, and repeat at this interval; sooner after a failure.
-    #[arg(long, value_name = "TIME", requires = "unattended")]
-    every: Option<DurationFlag>,
+    #[arg(long, value_name = "TIME", requires = "unattended", value_parser = duration)]
+    every: Option<Duration>,
 }
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct SigningArgs {
     #[command(flatten)]
-    files: FilesArgs,
+    files: Directory,
     /// Whether clients refuse a first contact that too few managers confirm, instead of warning
     /// [default: as in the last roster]
     #[arg(long, value_name = "STATE")]
@@ -124,13 +125,13 @@ impl SigningArgs {
         choices.is_strict = self.strict.map(|it| it == Switch::On);
         (choices.is_forced, choices.is_unattended) = (self.force, self.unattended);
         choices.clients_ca = self.clients_ca;
-        Signer::open(&self.files.files(), choices)
+        Signer::open(&files_in(&self.files), choices)
     }
 }
 
 pub(crate) async fn upgrade(command: UpgradeCommand) -> Result<ExitCode> {
     let UpgradeCommand::Finish { socket, timeout, .. } = command;
-    roster::finish_upgrade(&socket.data_dir()?, timeout.0).await?;
+    roster::finish_upgrade(&socket.data_dir(), timeout).await?;
     let done = "the upgrade is finished. Next, if there is no roster yet: `roster renew`";
     print::result(socket.json, &json!({ "finished": true }), done);
     Ok(ExitCode::SUCCESS)
@@ -140,10 +141,10 @@ pub(crate) async fn run(command: RosterCommand) -> Result<ExitCode> {
     match command {
         RosterCommand::Renew(args) => renew(args).await?,
         RosterCommand::Show(ManagerArgs { socket, timeout }) => {
-            show(&roster::current(&socket.data_dir()?, timeout.0).await?, socket.json);
+            show(&roster::current(&socket.data_dir(), timeout).await?, socket.json);
         }
         RosterCommand::Draft(ManagerArgs { socket, timeout }) => {
-            let draft = roster::draft(&socket.data_dir()?, timeout.0).await?.to_string();
+            let draft = roster::draft(&socket.data_dir(), timeout).await?.to_string();
             print::result(socket.json, &json!({ "draft": draft }), &draft);
         }
         RosterCommand::Sign { drafts, signing } => {
@@ -157,9 +158,9 @@ pub(crate) async fn run(command: RosterCommand) -> Result<ExitCode> {
         RosterCommand::Set { file, force, manager: ManagerArgs { socket, timeout } } => {
             let roster = input(&file, |pem| signer::parse(pem.as_bytes()))?;
             if !force {
-                roster::check_date(&socket.data_dir()?, &roster, timeout.0).await?;
+                roster::check_date(&socket.data_dir(), &roster, timeout).await?;
             }
-            roster::set(&socket.data_dir()?, &roster, timeout.0).await?;
+            roster::set(&socket.data_dir(), &roster, timeout).await?;
             let version = roster.body().version;
             let done = format!("the roster of version {version} is in force");
             print::result(socket.json, &json!({ "version": version }), &done);
@@ -170,12 +171,12 @@ pub(crate) async fn run(command: RosterCommand) -> Result<ExitCode> {
 
 async fn renew(args: RenewArgs) -> Result<()> {
     let ManagerArgs { socket, timeout } = args.manager;
-    let data_dirs = [vec![socket.data_dir()?], args.compare].concat();
-    let wait = args.wait.map_or(Duration::ZERO, |it| it.0);
+    let data_dirs = [vec![socket.data_dir()], args.compare].concat();
+    let wait = args.wait.unwrap_or_default();
     // The authority is read each time, because a rotation replaces it.
     let once =
-        async || roster::renew(&data_dirs, &args.signing.clone().signer()?, timeout.0, wait).await;
-    if let Some(DurationFlag(interval)) = args.every {
+        async || roster::renew(&data_dirs, &args.signing.clone().signer()?, timeout, wait).await;
+    if let Some(interval) = args.every {
         let mut last = None;
         loop {
             let outcome = once().await.map_err(|error| format!("{error:#}"));

@@ -8,17 +8,17 @@ use std::{fs, io};
 use anyhow::{Context as _, Result};
 use clap::Subcommand;
 use raft_core::Tls;
-use raft_core_ops::backup::restore::bundle;
-use raft_core_ops::backup::restore::moment::MomentFlags;
-use raft_core_ops::backup::store::input::{IdentityFlag, Input};
-use raft_core_ops::backup::store::transfer;
-use raft_core_ops::commands::restore::CompareArgs;
-use telegraph_service::operator::particulars::MANAGER;
-use telegraph_service::operator::{leftovers, survivors, volume};
+use raft_core_ops::internal::backup::restore::bundle;
+use raft_core_ops::internal::backup::restore::moment::MomentFlags;
+use raft_core_ops::internal::backup::store::input::{IdentityFlag, Input};
+use raft_core_ops::internal::backup::store::transfer;
+use raft_core_ops::internal::commands::restore::CompareArgs;
+use telegraph_service::internal::operator::particulars::MANAGER;
+use telegraph_service::internal::operator::{leftovers, survivors, volume};
 use tokio::net::TcpListener;
 
 use crate::print;
-use crate::settings::args::SettingsArgs;
+use crate::settings::Settings;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum VolumeCommand {
@@ -71,7 +71,7 @@ pub(crate) enum VolumeCommand {
         #[command(flatten)]
         backup: CompareArgs,
         #[command(flatten)]
-        settings: Box<SettingsArgs>,
+        settings: Box<Settings>,
     },
     /// Copy a backup to a new file. With --identity, an encrypted one is decrypted.
     Fetch {
@@ -108,7 +108,7 @@ pub(crate) enum VolumeCommand {
         #[arg(long)]
         remove: bool,
         #[command(flatten)]
-        settings: Box<SettingsArgs>,
+        settings: Box<Settings>,
     },
     /// Fetch and verify a backup that is offered.
     Receive {
@@ -117,7 +117,7 @@ pub(crate) enum VolumeCommand {
         /// Host and port of the sender.
         address: String,
         #[command(flatten)]
-        settings: Box<SettingsArgs>,
+        settings: Box<Settings>,
     },
 }
 
@@ -159,7 +159,7 @@ pub(crate) async fn run(command: VolumeCommand) -> Result<ExitCode> {
             volume::check_backup(&file)?;
         }
         VolumeCommand::Compare { backup, settings } => {
-            let locations = settings.read()?.locations();
+            let locations = settings.node.locations();
             backup.run(&MANAGER, &locations).await?;
         }
         VolumeCommand::Send { file, address, remove, settings } => {
@@ -190,6 +190,6 @@ async fn describe(directory: &Path, with_members: bool) {
     }
 }
 
-fn credentials(settings: &SettingsArgs) -> Result<Tls> {
-    settings.read()?.configure()?.node.tls.context("--ca, --cert and --key are needed")
+fn credentials(settings: &Settings) -> Result<Tls> {
+    Ok(settings.node.tls(MANAGER.program)?)
 }

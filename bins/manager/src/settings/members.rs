@@ -2,12 +2,10 @@
 
 use std::str::FromStr;
 
-use raft_core_ops::cli::assembly::{RAFT_PORT, REST_PORT};
-use serde::Deserialize;
+use raft_core_ops::internal::cli::assembly::{RAFT_PORT, REST_PORT};
 
 /// Member of the static list.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "String")]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MemberFlag(pub(crate) raft_core::membership::Member);
 
 impl FromStr for MemberFlag {

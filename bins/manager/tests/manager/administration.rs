@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{ChangeAccountRequest, DescribeAccountRequest, ListAccountsRequest};
-use telegraph_service::admin;
+use telegraph_service::internal::admin;
 use telegraph_test_support::until;
 
 use crate::harness::{LONG, TestEnvironment, alone, leader};

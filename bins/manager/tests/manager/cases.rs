@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use telegraph_proto::identity::SignedStatement;
 use telegraph_proto::rest::Base64;
-use telegraph_service::{Access, ProblemKind, Route};
+use telegraph_service::internal::{Access, ProblemKind, Route};
 
 use crate::harness::TestManager;
 use crate::key_log::signed;

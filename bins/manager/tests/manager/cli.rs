@@ -161,14 +161,14 @@ fn wrong_settings_are_named_and_exit_with_2() {
     std::fs::write(&file, "nodeid = 1\n").unwrap();
     let file = file.to_str().unwrap();
     for (arguments, printed) in [
-        (vec!["serve"], "missing: --bootstrap-expect, --data-dir, --ca, --cert, --key. "),
+        (vec!["serve"], "--bootstrap-expect is missing"),
         (vec!["serve", "--member", "1=a"], "ID=HOST:PORT/HOST:PORT"),
         (vec!["serve", "--discovery-host", "a:b"], "\"b\" is not a port"),
         (vec!["serve", "--discovery-scan", "10.0.0"], "10.0.0.0/24"),
         (vec!["serve", "--config", file], "the nearest known one is `node-id`"),
         (vec!["serve", "--config", "/nonexistent"], "/nonexistent"),
         (vec!["serve", "--backup-keep", "9"], "need --backup-dir"),
-        (vec!["serve", "--lease", "15"], "not a time"),
+        (vec!["serve", "--lease", "15"], "expected a time"),
         (vec!["nonsense"], "unrecognized"),
     ] {
         let refused = output(&arguments);

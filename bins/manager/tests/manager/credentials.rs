@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use identity_store::{AdminAction, Command};
 use serde_json::json;
-use telegraph_service::{Access, ManagerConfig, Route, unix_ms};
+use telegraph_service::ManagerConfig;
+use telegraph_service::internal::{Access, Route, unix_ms};
 use telegraph_test_support::until;
 
 use crate::cases::{TestUsers, good_body, path_of};

@@ -184,7 +184,7 @@ async fn a_manager_that_cannot_start_gives_everything_back() {
     let environment = TestEnvironment::new(1, LONG);
     let occupied = UdpSocket::bind("127.0.0.1:0").unwrap();
     let discovery_listen = Some(occupied.local_addr().unwrap());
-    let config = ManagerConfig { discovery_listen, ..environment.config(1) };
+    let config = ManagerConfig { discovery_listen, needs_discovery: true, ..environment.config(1) };
     let failed = Box::pin(Manager::bind(config)).await;
     assert!(matches!(failed, Err(ManagerError::Bind { .. })), "{failed:?}");
     // The directory and the ports are free again immediately.

@@ -9,8 +9,9 @@ use std::time::Duration;
 use rustls::ClientConfig;
 use serde_json::Value;
 use telegraph_service::certs::SERVER_NAME;
+use telegraph_service::internal::{Route, routes};
 use telegraph_service::testing::{Plan, tls};
-use telegraph_service::{Manager, ManagerConfig, Route, routes};
+use telegraph_service::{Manager, ManagerConfig};
 use telegraph_test_support::until;
 
 /// Time limit for any step, even on a very busy machine.

@@ -5,8 +5,9 @@ use std::process::Command;
 
 use serde_json::Value;
 use telegraph_service::certs::SERVER_NAME;
+use telegraph_service::internal::{routes, unix_ms};
 use telegraph_service::testing::tls;
-use telegraph_service::{BackupSchedule, LoginLimit, ManagerConfig, routes, unix_ms};
+use telegraph_service::{BackupSchedule, LoginLimit, ManagerConfig};
 use telegraph_test_support::until;
 
 use crate::cases::{TestUsers, good_body, path_of};
@@ -33,8 +34,9 @@ async fn the_documented_metrics_are_those_of_the_page() {
     let (environment, mut all) = (TestEnvironment::new(3, LONG), Vec::new());
     for id in environment.ids() {
         let directory = environment.directory.path().join(format!("backups-{id}"));
-        let backups = Some(BackupSchedule { directory, every: LONG, keep: 1 });
-        all.push(environment.start_with(ManagerConfig { backups, ..environment.config(id) }).await);
+        let mut config = environment.config(id);
+        config.backups.local = Some(BackupSchedule { directory, every: LONG, keep: 1 });
+        all.push(environment.start_with(config).await);
     }
     all[0].wait_until_ready().await;
     TestUser::new("alice", all[0].manager.node().cluster_id()).register(&all[0]).await;

@@ -2,8 +2,8 @@
 
 use telegraph_circuit::Pass;
 use telegraph_proto::rest;
+use telegraph_service::internal::unix_ms;
 use telegraph_service::relays::{RelayKey, Relays};
-use telegraph_service::unix_ms;
 
 use crate::harness::{alone, alone_with};
 use crate::user::TestUser;

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use telegraph_relay::{Relay, RelayConfig, RelayKey};
-use telegraph_service::{Access, ProblemKind, Route, routes};
+use telegraph_service::internal::{Access, ProblemKind, Route, routes};
 
 use crate::cases::{Case, TestUsers, good_body, path_of, specific_cases};
 use crate::harness::{

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use identity_store::{Account, AdminAction};
-use raft_core_ops::life::Life;
-use raft_core_ops::life::service::{Accounts, Answer, Served, refused};
+use raft_core_ops::internal::life::Life;
+use raft_core_ops::internal::life::service::{Accounts, Answer, Served, refused};
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{
     self, AccountPage, ChangeAccountRequest, CompactReply, CompactRequest, DescribeAccountRequest,
@@ -20,7 +20,7 @@ use crate::clock::rfc3339;
 use crate::edge::state::Edge;
 use crate::storage::compaction::Compactor;
 
-pub(crate) type Admin = Arc<raft_core_ops::life::service::Admin<Administration>>;
+pub(crate) type Admin = Arc<raft_core_ops::internal::life::service::Admin<Administration>>;
 
 #[derive(Debug)]
 pub(crate) struct Administration {

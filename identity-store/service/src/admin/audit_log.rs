@@ -9,7 +9,7 @@ use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
 use raft_core_base::disk::{Disk as _, RealDisk};
-use raft_core_ops::life::act::{self, BEGUN};
+use raft_core_ops::internal::life::act::{self, BEGUN};
 use serde::Serialize;
 use tonic::Status;
 
@@ -20,7 +20,7 @@ use crate::telemetry::AUDIT_TARGET;
 /// An administrative act, and the process that asked for it.
 #[derive(Debug, Clone, Serialize)]
 #[serde(transparent)]
-pub struct Act(act::Act);
+pub(crate) struct Act(act::Act);
 
 #[derive(Serialize)]
 struct Line<'a> {
@@ -32,13 +32,18 @@ struct Line<'a> {
 
 impl Act {
     /// Describes an act of the process `pid`, which runs as the user `uid`.
-    pub fn new(act: &'static str, subject: String, uid: Option<u32>, pid: Option<u32>) -> Self {
+    pub(crate) fn new(
+        act: &'static str,
+        subject: String,
+        uid: Option<u32>,
+        pid: Option<u32>,
+    ) -> Self {
         Self(act::Act::new(act, subject, uid, pid))
     }
 
     /// Appends a line to the audit log of a data directory, durably. Blocks, and fails on I/O
     /// errors.
-    pub fn record(&self, data_dir: &Path, outcome: &str) -> io::Result<()> {
+    pub(crate) fn record(&self, data_dir: &Path, outcome: &str) -> io::Result<()> {
         let line = Line { time: clock::rfc3339(clock::unix_ms()), act: self, outcome };
         let mut options = File::options();
         options.create(true).read(true).append(true).mode(0o600);

@@ -26,7 +26,7 @@ pub(crate) fn describe(edge: &Edge) -> ManagerStatus {
     // The view cannot be read while it is replaced by a snapshot.
     let counts = edge.api.reader.counts().unwrap_or_default();
     let (count, seconds) = edge.metrics.all_requests();
-    let (health, roster) = (node.storage_health(), edge.api.roster_health());
+    let roster = edge.api.roster_health();
     let mut common = edge.life.describe();
     let own = [trust(&edge.api, &roster), roster_date(&edge.api), registration(&edge.api)];
     common.observations.extend(own.into_iter().flatten());
@@ -34,7 +34,6 @@ pub(crate) fn describe(edge: &Edge) -> ManagerStatus {
         accounts: counts.accounts,
         accounts_online: counts.online,
         requests: Some(timing(count, seconds)),
-        syncs: Some(timing(health.syncs, health.sync_time.as_secs_f64())),
         signing_key: node.internal().signing_key().into(),
         roster_size: roster.size as u32,
         confirms_keys: roster.confirms,

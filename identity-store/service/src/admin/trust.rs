@@ -1,7 +1,7 @@
 //! The gRPC services for the key log and the roster.
 
 use prost::Message as _;
-use raft_core_ops::life::service::{Answer, Served as _, refused};
+use raft_core_ops::internal::life::service::{Answer, Served as _, refused};
 use telegraph_proto::admin::checkpoint_service_server::CheckpointService;
 use telegraph_proto::admin::trust_service_server::TrustService;
 use telegraph_proto::admin::{

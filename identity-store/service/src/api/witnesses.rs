@@ -10,7 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use raft_core::Node;
 use raft_core::membership::{MemberRecord, NodeId};
-use raft_core_ops::admin::status::own_identity;
+use raft_core_ops::internal::admin::status::own_identity;
 use telegraph_proto::admin::CheckpointRequest;
 use telegraph_proto::admin::checkpoint_service_client::CheckpointServiceClient;
 use telegraph_proto::key_log::Checkpoint;

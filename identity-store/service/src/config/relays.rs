@@ -1,9 +1,7 @@
 //! Relays that a manager names to its clients. The manager itself carries no message.
 
 use std::io;
-use std::path::Path;
 
-use raft_core_base::disk::{RealDisk, replace};
 pub use telegraph_circuit::RelayKey;
 use telegraph_circuit::{DEFAULT_PORT, check_addresses};
 
@@ -32,16 +30,5 @@ impl Relays {
         addresses.dedup();
         check_addresses(&addresses).map_err(|error| invalid(error.to_string()))?;
         Ok(Self { addresses, key })
-    }
-}
-
-/// Writes a new key that only its owner can read, unless the file exists. Fails if it cannot.
-#[doc(hidden)]
-pub fn create_key_if_missing(path: &Path) -> io::Result<()> {
-    match path.symlink_metadata() {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            replace(&RealDisk, path, RelayKey::generate()?.to_pem().as_bytes())
-        }
-        found => found.map(drop),
     }
 }

@@ -8,7 +8,7 @@ use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use bytes::Bytes;
-use raft_core_ops::http::connection::ActiveRequest;
+use raft_core_ops::internal::http::connection::ActiveRequest;
 use serde::de::DeserializeOwned;
 
 use crate::api::token::PresentedToken;

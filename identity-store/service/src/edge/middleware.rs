@@ -10,8 +10,8 @@ use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use raft_core_net::Full;
-use raft_core_ops::http::connection::{ActiveRequest, Connection, Purpose};
-use raft_core_ops::http::response_body::track_response;
+use raft_core_ops::internal::http::connection::{ActiveRequest, Connection, Purpose};
+use raft_core_ops::internal::http::response_body::track_response;
 use tracing::Instrument;
 use tracing::field::Empty;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_ops::certs::tls::{self, TlsError};
+use raft_core_ops::internal::certs::tls::{self, TlsError};
 use reqwest::{Response, StatusCode};
 use serde::de::DeserializeOwned;
 use telegraph_proto::diagnosis::{Failure, NoCertificate};

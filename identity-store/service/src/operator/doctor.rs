@@ -4,9 +4,9 @@ pub mod relays;
 
 use std::net::{SocketAddr, UdpSocket};
 
-use raft_core_ops::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
-use raft_core_ops::doctor::running::State;
-use raft_core_ops::doctor::{self, network};
+use raft_core_ops::internal::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
+use raft_core_ops::internal::doctor::running::State;
+use raft_core_ops::internal::doctor::{self, network};
 use telegraph_proto::admin::ClusterStatus;
 
 use crate::config::ManagerConfig;
@@ -20,13 +20,13 @@ const DISCOVERY_ADVICE: &str = "Choose another with --discovery-listen, or `off`
     that search the network by UDP need it";
 
 /// Checks the surroundings of a manager with these settings, running or not.
-pub async fn examine(config: &ManagerConfig, needs_discovery: bool) -> Vec<(String, Finding)> {
+pub async fn examine(config: &ManagerConfig) -> Vec<(String, Finding)> {
     let state = State::of(PROGRAM, &config.node.data_dir).await;
     let memory = state.own().map_or(0, |own| own.accounts) * ACCOUNT_MEMORY;
     let mut all =
         doctor::examine(PROGRAM, &config.node, Some(config.rest_listen), &state, memory).await;
     if let Some(address) = config.discovery_listen {
-        all.push(("port (UDP)".into(), discovery(address, &state, needs_discovery)));
+        all.push(("port (UDP)".into(), discovery(address, &state, config.needs_discovery)));
     }
     if let State::Running(cluster) = &state {
         let keys = overview::keys(cluster).into_iter();

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use raft_core::{Event, Node};
 use tokio::sync::broadcast::error::RecvError;
 
+use crate::config::program::advice_on_refusal;
 use crate::log_target::LOG;
 use crate::telemetry::troubleshooting;
 
@@ -17,7 +18,7 @@ pub async fn watch_events(node: &Node, listed: &[u64], on_failure: fn()) -> Infa
         match events.recv().await {
             // The refusals of the others have the same reason.
             Ok(Event::Refused { why, .. }) if !was_refused => {
-                if let Some(advice) = troubleshooting::advice_on_refusal(&why) {
+                if let Some(advice) = advice_on_refusal(&why) {
                     tracing::error!(target: LOG, "{advice}");
                     was_refused = true;
                 }

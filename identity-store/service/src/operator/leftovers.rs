@@ -7,7 +7,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use raft_core::offline::identity::identity;
-use raft_core_ops::admin::query::ANSWER_TIMEOUT;
+use raft_core_ops::internal::admin::query::ANSWER_TIMEOUT;
 
 use crate::operator::particulars::node_at;
 use crate::operator::survivors::{self, SERVING, Survivor};

@@ -1,14 +1,13 @@
 //! Conclusions from the state of all managers: their roles, and their keys on the roster.
 
-pub use raft_core_ops::admin::overview::{
-    behind, in_words, is_ready, own_status, problems, role, spare, voters,
-};
+pub use raft_core_ops::internal::admin::overview::{is_ready, own_status, problems, role, voters};
+use serde_json::{Value, json};
 use telegraph_proto::admin::{ClusterStatus, Member};
 
 use crate::admin::name;
 
 /// Returns `true` if a manager has an unmet observation of this name.
-pub fn asks_for(cluster: &ClusterStatus, name: &str) -> bool {
+pub(crate) fn asks_for(cluster: &ClusterStatus, name: &str) -> bool {
     let all = cluster.members.iter().flat_map(|it| &it.status);
     all.flat_map(|it| &it.observations).any(|it| it.name == name && !it.is_met)
 }
@@ -52,4 +51,39 @@ pub fn keys(cluster: &ClusterStatus) -> Vec<(String, String)> {
         Some((hex::encode(&status.signing_key), format!("{}{own}{missed}", name(member))))
     };
     cluster.members.iter().filter_map(describe).collect()
+}
+
+/// Returns the lines of `status` about accounts, roster and keys.
+pub(crate) fn lines(cluster: &ClusterStatus) -> Vec<String> {
+    let mut lines = Vec::new();
+    if let Some(status) = cluster.members.iter().find_map(|member| member.status.as_ref()) {
+        lines.push(format!("accounts  {}, {} online", status.accounts, status.accounts_online));
+    }
+    if let Some(count) = confirmation(cluster) {
+        let wait =
+            ". After a start or `roster renew`, wait some seconds; if it lasts, run `doctor`";
+        let may_pass = is_ready(cluster) && !asks_for(cluster, "roster");
+        let hint = if may_pass && count.confirming < count.needed { wait } else { "" };
+        lines.push(format!("roster    {count}{hint}"));
+    }
+    let keys = keys(cluster).into_iter();
+    lines.extend(keys.map(|(key, manager)| format!("key       {key}  {manager}")));
+    lines
+}
+
+/// Adds the same to the object of `status --json`, and lists its members as `managers` too.
+pub(crate) fn add_to_json(cluster: &ClusterStatus, all: &mut Value) {
+    for (nth, member) in cluster.members.iter().enumerate() {
+        let Some(status) = &member.status else { continue };
+        let described = &mut all["members"][nth]["status"];
+        described["accounts"] = status.accounts.into();
+        described["accounts_online"] = status.accounts_online.into();
+        described["signing_key"] = hex::encode(&status.signing_key).into();
+        described["confirms_keys"] = status.confirms_keys.into();
+    }
+    all["managers"] = all["members"].clone();
+    all["roster"] = confirmation(cluster).map_or(
+        Value::Null,
+        |it| json!({ "managers": it.managers, "confirming": it.confirming, "needed": it.needed }),
+    );
 }

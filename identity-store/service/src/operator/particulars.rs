@@ -7,22 +7,20 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use identity_store::{Command, IdentityStore, accounts_in_snapshot};
 use raft_core::internal::contents::BackupContents;
-use raft_core_ops::admin::query::{self, LocalNode};
-use raft_core_ops::backup::restore::contents::{Content, counted};
-use raft_core_ops::backup::restore::trial::{self, Trial};
-use raft_core_ops::cli::output::warning;
-use raft_core_ops::commands::particulars::{AuditLog, Particulars};
+use raft_core_ops::internal::admin::query::{self, LocalNode};
+use raft_core_ops::internal::backup::restore::contents::{Content, counted};
+use raft_core_ops::internal::backup::restore::trial::{self, Trial};
+use raft_core_ops::internal::commands::particulars::{AuditLog, Particulars};
 use rustix::process::geteuid;
 
 use crate::admin::Act;
 use crate::config::program::PROGRAM;
-use crate::storage::data_dir::{KEY_LOG_HEAD, VIEW};
+use crate::operator::overview;
+use crate::storage::data_dir::VIEW;
 
 pub const MANAGER: Particulars = Particulars {
     program: PROGRAM,
-    machine_files: &[VIEW, KEY_LOG_HEAD],
     content,
-    warn_of_backup: warning,
     audit_log: Some(AuditLog { file: "audit.log", record }),
     clock_consequence: "It ends the sessions and invitations, and erases the deleted accounts, \
         whose time runs out within the gap. It also rules out a rollback to a release before \
@@ -32,10 +30,16 @@ pub const MANAGER: Particulars = Particulars {
         "When all vote, compare their keys and run `roster renew --force` (in Swarm `renew_roster \
          --force`; on one server, repeat the set-up).",
     ),
+    after_new_authority: "If they have a roster, then run `roster renew`. Clients learn the new CA \
+        within minutes of being online, which may take weeks for all of them; those that miss it \
+        need the file by hand.",
+    voters_label: "voters    ",
+    status_lines: overview::lines,
+    status_json: overview::add_to_json,
 };
 
 /// Returns the manager that runs with a data directory. Each call may take `limit`.
-pub fn node_at(data_dir: &Path, limit: Duration) -> LocalNode {
+pub(crate) fn node_at(data_dir: &Path, limit: Duration) -> LocalNode {
     LocalNode { program: PROGRAM, data_dir: data_dir.into(), limit }
 }
 

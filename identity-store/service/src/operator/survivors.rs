@@ -10,8 +10,8 @@ use raft_core::Position;
 use raft_core::membership::ClusterId;
 use raft_core::offline::identity::identity;
 use raft_core::offline::log::verify_log;
-use raft_core_ops::admin::query::ANSWER_TIMEOUT;
-use raft_core_ops::backup::restore::reach::Holding;
+use raft_core_ops::internal::admin::query::ANSWER_TIMEOUT;
+use raft_core_ops::internal::backup::restore::reach::Holding;
 
 use crate::operator::particulars::node_at;
 

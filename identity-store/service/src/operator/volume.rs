@@ -10,7 +10,7 @@ use raft_core::internal::contents::BackupContents;
 use raft_core::offline::backup::verify_backup;
 use raft_core::offline::identity::identity;
 use raft_core_base::disk::{Disk as _, RealDisk};
-use raft_core_ops::backup::restore::contents::Content;
+use raft_core_ops::internal::backup::restore::contents::Content;
 
 use crate::clock::unix_ms;
 use crate::operator::particulars::MANAGER;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use raft_core_ops::life::ADMIN_SOCKET;
-use raft_core_ops::life::start::Starting;
+use raft_core_ops::internal::admin::socket::listen;
+use raft_core_ops::internal::life::ADMIN_SOCKET;
+use raft_core_ops::internal::life::start::Starting;
 use telegraph_proto::admin::trust_service_server::TrustServiceServer;
-use tonic::service::Routes;
 
 use crate::admin::accounts::{Admin, Administration};
 use crate::config::ManagerConfig;
@@ -15,14 +15,13 @@ use crate::storage::compaction::Compactor;
 use crate::storage::data_dir::KEY_LOG_HEAD;
 use crate::storage::verification;
 
-/// Starts verification and compaction of the view, and the socket for the owner. Returns the
-/// services of that socket, which keep the admin service connected with this manager.
+/// Starts verification and compaction of the view, and the sockets for the owner.
 pub(super) fn start(
     config: &ManagerConfig,
     edge: &Edge,
     admin: &Admin,
     socket: Starting,
-) -> Routes {
+) -> Arc<Administration> {
     let (tasks, reader, errors) = (&edge.life.tasks, &edge.api.reader, edge.api.node.task_errors());
     let metrics = Arc::clone(&edge.metrics);
     let compactor = Compactor::new(&config.node, reader.clone(), metrics, tasks.stop.clone());
@@ -30,7 +29,8 @@ pub(super) fn start(
     tasks.spawn_vital("compaction", compactor.clone().run(errors.clone()));
 
     let served = Arc::new(Administration { edge: edge.clone(), compactor });
-    let services = admin.for_owner_of(&served).add_service(TrustServiceServer::from_arc(served));
+    let trust = TrustServiceServer::from_arc(Arc::clone(&served));
+    let services = admin.for_owner_of(&served).add_service(trust);
     // Some file systems have no sockets.
     if let Err(error) = socket.finish(&edge.life, services.clone()) {
         errors.fail(ADMIN_SOCKET, format!("failed to open it: {error}"));
@@ -40,7 +40,19 @@ pub(super) fn start(
              the data directory's file system supports Unix sockets"
         );
     }
-    services
+    match config.socket_dir.as_deref().map(listen) {
+        None => {}
+        Some(Ok(listener)) => edge.life.serve(listener, services),
+        Some(Err(error)) => {
+            errors.fail(ADMIN_SOCKET, format!("failed to create it in --socket-dir: {error}"));
+            tracing::warn!(
+                target: LOG, %error,
+                "failed to create the admin socket in --socket-dir; check that the directory \
+                 exists and is writable, then restart the manager"
+            );
+        }
+    }
+    served
 }
 
 /// Fills and signs the key log.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use identity_store::StoreError;
 use raft_core::error::{BootstrapError, StartError, StopReason};
 use raft_core_net::discovery::DiscoveryError;
-use raft_core_ops::certs::tls::TlsError;
+use raft_core_ops::internal::certs::tls::TlsError;
 
 use crate::config::ConfigError;
 

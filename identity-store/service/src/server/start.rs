@@ -9,18 +9,16 @@ use identity_store::{Command, IdentityReader, IdentityStore};
 use raft_core::{Node, NodeBuilder};
 use raft_core_net::discovery::{DiscoveryError, DiscoveryReply, Responder};
 use raft_core_net::listen;
-use raft_core_ops::backup::scheduler::{BackupPlan, WrongPlan};
-use raft_core_ops::life::start::Starting;
+use raft_core_ops::internal::backup::scheduler::BackupPlan;
+use raft_core_ops::internal::life::start::Starting;
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 
 use crate::api::passwords::PasswordHasher;
-use crate::config::exposure::Exposure;
+use crate::config::ManagerConfig;
 use crate::config::program::PROGRAM;
-use crate::config::{ConfigError, ManagerConfig};
 use crate::log_target::LOG;
 use crate::server::error::ManagerError;
-use crate::server::hooks::HOOKS;
 use crate::storage::data_dir;
 
 /// Longest time without a command, which also removes expired sessions and deleted accounts.
@@ -48,7 +46,7 @@ pub(super) async fn mending_view<T, F: Future<Output = Result<T, ManagerError>>>
 
 pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerError> {
     let (node, cost, threads) = (config.node.clone(), config.bcrypt_cost, config.password_threads);
-    let starting = Starting::begin(PROGRAM, &HOOKS, &node).await;
+    let starting = Starting::begin(PROGRAM, &node).await;
     let starting =
         starting.map_err(|it| it.downcast().map_or_else(internal, ManagerError::Start))?;
     let prepared = tokio::task::spawn_blocking(move || {
@@ -61,31 +59,11 @@ pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerE
     prepared.await.map_err(internal)?
 }
 
-pub(super) fn backups(
-    config: &ManagerConfig,
-    exposure: &Exposure,
-) -> Result<BackupPlan, ConfigError> {
-    BackupPlan::new(
-        config.backups.clone(),
-        exposure.uploads.clone(),
-        &exposure.backup_recipients,
-        exposure.backup_log_every,
-    )
-    .and_then(BackupPlan::with_credentials)
-    .map_err(|WrongPlan { flag, why }| ConfigError { field: flag, why })
-}
-
 /// Returns the settings of the manager's node.
-pub(super) fn node(
-    config: &ManagerConfig,
-    exposure: &Exposure,
-    backups: &BackupPlan,
-) -> NodeBuilder {
-    let readable_version = Command::NEWEST_VERSION;
-    let node = NodeBuilder::from(raft_core::Config { readable_version, ..config.node.clone() });
-    let node = node.members_only(true).no_fence(exposure.no_fence);
-    let node = node.never_votes(exposure.never_votes).keep_log_bytes(backups.keep_log_bytes());
-    if exposure.forms_beside_backups { node } else { backups.wait_for_restore(node, PROGRAM) }
+pub(super) fn node(config: &ManagerConfig, backups: &BackupPlan) -> NodeBuilder {
+    let mut node = config.node.clone();
+    node.readable_version = Command::NEWEST_VERSION;
+    config.backups.prepare(NodeBuilder::from(node), PROGRAM, backups).members_only(true)
 }
 
 fn internal(error: impl std::fmt::Display) -> ManagerError {
@@ -96,12 +74,11 @@ pub(super) async fn bind_discovery(
     config: &ManagerConfig,
     rest_addr: SocketAddr,
     node: &Node,
-    is_needed: bool,
 ) -> Result<Option<Responder>, ManagerError> {
     let Some(address) = config.discovery_listen else { return Ok(None) };
     let purpose = "discovery (UDP), which --discovery-listen can turn `off`";
     match Responder::bind(address, discovery_reply(rest_addr, node)?).await {
-        Err(error) if !is_needed && error.kind() == io::ErrorKind::AddrInUse => {
+        Err(error) if !config.needs_discovery && error.kind() == io::ErrorKind::AddrInUse => {
             tracing::warn!(
                 target: LOG,
                 %address,

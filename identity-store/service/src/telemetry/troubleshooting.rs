@@ -1,26 +1,8 @@
 //! Advice for operators where an error message does not suggest a remedy.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use raft_core::membership::{BlockReason, JoinRejection};
-use raft_core_ops::admin::observations;
-
-use crate::config::program::PROGRAM;
-
-/// Advice when the other managers refuse to take a manager back.
-pub const LOST_DATA: &str = "\
-    A manager whose data directory is lost, damaged or a copy cannot rejoin as it is. First check \
-    that the other managers have a leader; if not, follow the runbook instead. If this manager \
-    uses --name, move its whole data directory aside and start it again, and it takes its former \
-    place. If it uses --member, replace it by a manager with a new node id: `telegraph-manager \
-    member add`, `member replace`";
-
-/// Advice when two managers have data of different clusters.
-pub const OTHER_CLUSTER: &str = "\
-    The two managers have data of different clusters, for example from before and after a \
-    `recover` or `restore`. Run `telegraph-manager status` on both, and decide which cluster to \
-    keep. Then stop the manager that is not in that cluster, and move its data directory aside";
 
 /// Advice for a manager that was removed from the cluster.
 pub const REMOVED: &str = "\
@@ -35,24 +17,24 @@ pub const WAS_REMOVED: &str = "this manager was removed from the cluster: ask an
 pub const STARTING: &str = "the manager is starting, and answers once it has read its data";
 
 /// Advice when a manager without a cluster is bound to one that it cannot join.
-pub const START_EMPTY: &str = "\
+pub(crate) const START_EMPTY: &str = "\
     This manager belongs to no cluster yet and has no accounts. If the managers that answer are \
     the right ones, stop it, delete its data directory and start it again: it then joins them";
 
 /// Advice when the configured list of members is not the cluster's.
-pub const OTHER_MEMBERS: &str = "\
+pub(crate) const OTHER_MEMBERS: &str = "\
     Giving managers another list changes nothing: correct the list, or change the cluster with \
     `telegraph-manager member add`, `promote` and `remove`";
 
 /// Advice when the configured list names the cluster's managers, but some at other addresses.
-pub const OTHER_ADDRESSES: &str = "\
+pub(crate) const OTHER_ADDRESSES: &str = "\
     A manager that has moved must be started with its new address in its own --member list, and \
     then tells the others. If the list here has the new address, start the manager that has moved; \
     if it has the old address, correct the list before the next start";
 
 /// Returns advice for a configured list of the managers `given`, while the cluster has the managers
 /// `in_force`.
-pub fn advice_on_member_list(
+pub(crate) fn advice_on_member_list(
     given: impl IntoIterator<Item = u64>,
     in_force: impl IntoIterator<Item = u64>,
 ) -> &'static str {
@@ -62,28 +44,14 @@ pub fn advice_on_member_list(
 }
 
 /// Advice when the managers' certificate is about to expire or has expired.
-pub const RENEW_CERTIFICATE: &str = "`telegraph-manager certs renew` issues a new certificate \
+pub(crate) const RENEW_CERTIFICATE: &str = "\
+     `telegraph-manager certs renew` issues a new certificate \
      where the CA's key is; copy it and its key over the old ones of each manager, which \
      reloads them without a restart";
 
-/// Returns advice for managers that are too far apart for their timing, which should be `advised`.
-#[must_use]
-pub fn advice_on_distance(advised: Duration) -> String {
-    observations::advice_on_distance(advised, PROGRAM)
-}
-
-/// Returns advice on a refusal by another manager, if its reason is the data of one of them.
-pub fn advice_on_refusal(why: &str) -> Option<&'static str> {
-    if why.contains("another cluster") {
-        return Some(OTHER_CLUSTER);
-    }
-    let is_lost = ["wiped", "copy of its data"].iter().any(|words| why.contains(words));
-    is_lost.then_some(LOST_DATA)
-}
-
 /// Returns advice for a manager that cannot join or form a cluster, if an empty data directory
 /// helps.
-pub fn advice_on_block(why: &BlockReason) -> Option<&'static str> {
+pub(crate) fn advice_on_block(why: &BlockReason) -> Option<&'static str> {
     let is_bound = match why {
         BlockReason::Foreign { .. } | BlockReason::Other { .. } | BlockReason::Lost(_) => true,
         BlockReason::Refused { reason, .. } => {
@@ -97,6 +65,7 @@ pub fn advice_on_block(why: &BlockReason) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::program::{LOST_DATA, OTHER_CLUSTER, advice_on_refusal};
 
     #[test]
     fn data_is_to_be_deleted_only_where_that_helps() {

@@ -11,7 +11,7 @@ use telegraph_test_support::{
 };
 
 use crate::certs::Files;
-use crate::config::relays::create_key_if_missing;
+use crate::operator::relay_key;
 
 /// Part of every user's password, so that one search finds all of them.
 pub const CANARY_PASSWORD: &str = "canary-password-7f3a";
@@ -62,7 +62,7 @@ impl System {
     /// Makes the certificates for managers at these ports, and no processes.
     pub fn at(root: &Path, ports: Vec<Ports>) -> Self {
         Files::of(&root.join("certs")).initialise(&[]).expect("the certificates are made");
-        create_key_if_missing(&root.join("certs/relay.key")).expect("the key is made");
+        relay_key::create_if_missing(&root.join("certs/relay.key")).expect("the key is made");
         Self { root: root.to_owned(), ports, ..Self::default() }
     }
 

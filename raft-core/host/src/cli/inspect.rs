@@ -6,11 +6,11 @@ use anyhow::Context as _;
 use clap::Args;
 use futures_util::future::BoxFuture;
 use raft_core::Node;
-use raft_core_ops::backup::restore::contents::Content;
-use raft_core_ops::backup::restore::trial::{self, Trial};
-use raft_core_ops::embedded::flags::DataDir;
-use raft_core_ops::embedded::inspection::{Inspector, Subject};
-use raft_core_ops::embedded::listing::{BackupFlags, LogArgs, print, show_running};
+use raft_core_ops::internal::backup::restore::contents::Content;
+use raft_core_ops::internal::backup::restore::trial::{self, Trial};
+use raft_core_ops::internal::embedded::inspection::{Inspector, Subject};
+use raft_core_ops::internal::embedded::listing::{BackupFlags, LogArgs, print, show_running};
+use raft_core_ops::internal::settings::DataDir;
 
 use crate::application::Application;
 

@@ -4,7 +4,7 @@ use std::io::{Write as _, stderr};
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use raft_core_ops::cli::output::{line, table};
+use raft_core_ops::internal::cli::output::{line, table};
 
 use crate::tokens;
 

@@ -9,8 +9,8 @@ use axum::http::request::Parts;
 use bytes::Bytes;
 use encoding_rs::UTF_8;
 use futures_util::StreamExt as _;
-use raft_core_ops::http::connection::ActiveRequest;
-use raft_core_ops::http::refused_body::drain;
+use raft_core_ops::internal::http::connection::ActiveRequest;
+use raft_core_ops::internal::http::refused_body::drain;
 use serde::de::DeserializeOwned;
 
 use crate::gateway::problem::{Kind, Problem};

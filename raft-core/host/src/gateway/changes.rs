@@ -11,7 +11,7 @@ use futures_util::stream;
 use raft_core::command::TypedSubscription;
 use raft_core::error::SubscriptionError;
 use raft_core::{Node, Position, ReadLevel};
-use raft_core_ops::embedded::json_line;
+use raft_core_ops::internal::embedded::json_line;
 use serde::Deserialize;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout};

@@ -6,7 +6,7 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use raft_core::Position;
-use raft_core_ops::embedded::json_line::within_one_line;
+use raft_core_ops::internal::embedded::json_line::within_one_line;
 
 use crate::gateway::problem::Problem;
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use raft_core::Position;
-use raft_core_ops::http::connection::{ActiveRequest, Connection};
+use raft_core_ops::internal::http::connection::{ActiveRequest, Connection};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::gateway::problem::{Kind, Problem};

@@ -16,8 +16,8 @@ use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use raft_core::error::ReadError;
 use raft_core_net::Admission;
-use raft_core_ops::http::connection::{ActiveRequest, Connection, Purpose};
-use raft_core_ops::http::response_body::track_response;
+use raft_core_ops::internal::http::connection::{ActiveRequest, Connection, Purpose};
+use raft_core_ops::internal::http::response_body::track_response;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::gateway::body;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft_core::command::codec;
 use raft_core::{Answer, ReadLevel};
-use raft_core_ops::embedded::flags::duration;
+use raft_core_ops::internal::cli::bounded_duration as duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};

@@ -4,13 +4,12 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use clap::ArgMatches;
 use raft_core_base::metrics::CounterFamily;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::gateway::problem::{Kind, Problem};
-use crate::settings::switches::{TOKEN_FEEDS, TOKEN_KEYS, TOKEN_RATE, TOKEN_REQUESTS, TOKEN_WAITS};
+use crate::settings::TokenLimits;
 use crate::tokens::Caller;
 
 /// A caller may spend the rate of this time at once.
@@ -56,11 +55,11 @@ impl Pool {
 }
 
 impl Quotas {
-    pub(super) fn new(flags: &ArgMatches) -> Quotas {
+    pub(super) fn new(limits: TokenLimits) -> Quotas {
         Quotas {
-            rate: TOKEN_RATE.number(flags),
-            keys: TOKEN_KEYS.number(flags),
-            open: [TOKEN_REQUESTS, TOKEN_WAITS, TOKEN_FEEDS].map(|it| it.number(flags)),
+            rate: limits.token_rate,
+            keys: limits.token_keys,
+            open: [limits.token_requests, limits.token_waits, limits.token_feeds],
             accounts: Mutex::default(),
             refusals: CounterFamily::new("limit", &["rate", "requests", "waits", "feeds", "keys"]),
         }

@@ -4,12 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use clap::ArgMatches;
 use raft_core::{Position, ReadLevel};
 use raft_core_base::metrics::Page;
 use raft_core_net::{Admission, Limits, descriptors};
-use raft_core_ops::embedded::replica::Replica;
-use raft_core_ops::http::listener::Slots;
+use raft_core_ops::internal::embedded::replica::Replica;
+use raft_core_ops::internal::http::listener::Slots;
 
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::quotas::{Pool, Quotas};
@@ -17,7 +16,6 @@ use crate::gateway::traffic::Traffic;
 use crate::gateway::unread::{self, Unread};
 use crate::gateway::watcher::Watcher;
 use crate::settings::Settings;
-use crate::settings::switches::{ACCESS_LOG, MAX_WAITS};
 use crate::tokens::Tokens;
 
 /// Time after which a connection is closed whose caller asks nothing, or reads nothing.
@@ -64,7 +62,6 @@ impl Gateway {
         replica: &Arc<Replica>,
         tokens: &Arc<Tokens>,
         settings: &Settings,
-        flags: &ArgMatches,
         document: String,
     ) -> Arc<Gateway> {
         let slots = |total, evictable_after| {
@@ -83,7 +80,7 @@ impl Gateway {
         }
         // With HTTP/1, each waiting query holds a connection, and other requests need some too.
         let waits = connections.div_ceil(2);
-        let waits = MAX_WAITS.number(flags).map_or(waits, |given| given as usize);
+        let waits = settings.max_waits.map_or(waits, |given| given as usize);
         Arc::new(Gateway {
             slots: Slots {
                 connections: slots(connections, Duration::ZERO),
@@ -100,9 +97,9 @@ impl Gateway {
             scrapes: slots(SCRAPES, Duration::ZERO),
             small_responses: slots(SMALL_RESPONSES, Duration::ZERO),
             unread: Unread(slots(unread::PLACES, EVICTABLE_AFTER)),
-            quotas: Quotas::new(flags),
+            quotas: Quotas::new(settings.quotas),
             watcher: Watcher::new(replica.node.clone(), settings.request_timeout),
-            traffic: Traffic::new(ACCESS_LOG.is_on(flags)),
+            traffic: Traffic::new(settings.access_log == Some(true)),
             timeout: settings.request_timeout,
             is_dev: settings.cluster.dev,
             document: document.into(),

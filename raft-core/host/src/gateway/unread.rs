@@ -4,7 +4,7 @@
 //! none is free, a connection that has stopped reading is closed to make room.
 
 use raft_core_net::Admission;
-use raft_core_ops::http::connection::ActiveRequest;
+use raft_core_ops::internal::http::connection::ActiveRequest;
 
 use crate::gateway::problem::{Kind, Problem};
 

@@ -1,12 +1,14 @@
 //! A service whose own tasks keep its runtime busy.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
-use raft_core::TypedNode;
+use futures_util::future::join_all;
 use raft_core::membership::Role;
-use raft_core_host::embedded::{Running, Settings};
+use raft_core::{NodeBuilder, TypedNode};
+use raft_core_host::embedded::Running;
 use telegraph_test_support::{PATIENCE, until, until_some};
-use tokio::runtime::Runtime;
+use tokio::runtime::Handle;
 use tokio::task::{JoinSet, spawn_blocking};
 
 use crate::embedded::{Total, operator, ready, settings};
@@ -18,19 +20,13 @@ async fn burst() {
     JoinSet::from_iter((0..400).map(|_| request())).join_all().await;
 }
 
-/// Starts a node as `EXISTING.md` shows.
-async fn start_as_in_the_guide(settings: Settings) -> Running<TypedNode<Total>> {
-    let start = async move { operator().start(settings, |it| it.start::<Total>()).await };
-    let node_threads = Box::leak(Box::new(Runtime::new().unwrap()));
-    node_threads.spawn(start).await.unwrap().unwrap()
-}
-
 #[tokio::test]
-async fn the_load_of_a_service_that_follows_the_guide_costs_no_leadership() {
+async fn the_load_of_a_service_costs_no_leadership() {
     let site = Site::new("memory");
     let mut all = Vec::new();
     for nth in 0..3 {
-        all.push(start_as_in_the_guide(settings(&site, nth).set("bootstrap-expect", "3")).await);
+        let settings = settings(&site, nth).set("bootstrap-expect", "3");
+        all.push(operator().start(settings, |it| it.start::<Total>()).await.unwrap());
     }
     for running in &all {
         ready(running.node()).await;
@@ -46,13 +42,25 @@ async fn the_load_of_a_service_that_follows_the_guide_costs_no_leadership() {
 }
 
 #[tokio::test]
-async fn a_node_on_the_runtime_of_its_caller_reports_in_status_that_it_was_blocked() {
+async fn a_node_whose_threads_were_blocked_reports_it_in_status() {
     let site = Site::new("memory");
-    let running = operator().start(settings(&site, 0), |it| it.start::<Total>()).await.unwrap();
+    let threads = OnceLock::new();
+    let start = |builder: NodeBuilder| {
+        threads.set(Handle::current()).unwrap();
+        builder.start::<Total>()
+    };
+    let running = operator().start(settings(&site, 0), start).await.unwrap();
     ready(running.node()).await;
 
-    burst().await;
-    until("the report", async || running.node().node().task_errors().is_failing("runtime")).await;
+    let threads = threads.get().unwrap();
+    until("the report", async || {
+        let block = |_| threads.spawn(async { std::thread::sleep(Duration::from_secs(4)) });
+        join_all((0..threads.metrics().num_workers()).map(block)).await;
+        // The node notices it at its next look.
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        running.node().node().task_errors().is_failing("runtime")
+    })
+    .await;
     let status = spawn_blocking(move || site.run("status --data-dir n0")).await.unwrap().1;
     assert!(status.contains("n0  runtime: the node's async runtime was blocked"), "{status}");
 }

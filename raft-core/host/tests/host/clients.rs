@@ -26,7 +26,7 @@ async fn one_http2_connection_carries_a_hundred_requests() {
     let site = Site::new("memory");
     let node = site.dev("--request-timeout 1h").await;
     let ca = std::fs::read(site.path("certs/ca.pem")).unwrap();
-    let tls = raft_core_ops::certs::tls::client_config(&ca).unwrap();
+    let tls = raft_core_ops::internal::certs::tls::client_config(&ca).unwrap();
     let client = reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy();
     let client = client.http2_prior_knowledge().build().unwrap();
     client.get(format!("{}/livez", node.url)).send().await.unwrap();

@@ -1,4 +1,4 @@
-//! Nodes within this process, on a runtime of one thread, with their settings in code.
+//! Nodes within this process, started from a runtime of one thread, with their settings in code.
 
 use std::pin::pin;
 use std::process::ExitCode;
@@ -10,8 +10,8 @@ use raft_core::membership::Member;
 use raft_core::offline::restore::Restore;
 use raft_core::{Config, Context, Node, StateMachine};
 use raft_core_host::embedded::{Operator, Settings};
-use raft_core_ops::admin::socket;
-use raft_core_ops::program::Program;
+use raft_core_ops::internal::admin::socket;
+use raft_core_ops::internal::program::Program;
 use raft_core_redb::{MachineError, RedbMachine, Store, Table};
 use serde::{Deserialize, Serialize};
 use telegraph_proto::admin::DescribeManagerRequest;
@@ -104,13 +104,7 @@ async fn the_early_socket_hinders_no_restore_and_its_clients_reach_the_started_n
     raft_core::import::state(Total(40), &backup).unwrap();
     let members = vec![Member::new(1, format!("{}:17000", site.ip))];
     let as_n0 = Restore { data_dir: data_dir.clone(), node_id: 1, members, attempt: 0 };
-    let program = Program {
-        name: "notes",
-        command: "notes",
-        noun: "node",
-        authority: "",
-        on_failed_rollback: |_, _| {},
-    };
+    let program = Program::service("notes");
 
     let client = OnceLock::new();
     let describe = async || {

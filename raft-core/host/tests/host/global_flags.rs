@@ -95,6 +95,20 @@ fn optional_settings_are_present_once_one_is_given() {
 }
 
 #[test]
+fn a_flag_of_the_application_hides_the_setting_of_its_name() {
+    #[derive(Parser)]
+    struct Scanner {
+        #[arg(long)]
+        discovery_scan: u8,
+        #[command(flatten)]
+        cluster: Settings,
+    }
+    let given = Scanner::parse_from(["notes", "--discovery-scan", "7"]);
+    assert_eq!(given.discovery_scan, 7);
+    assert!(!format!("{:?}", given.cluster).contains("discovery-scan"));
+}
+
+#[test]
 fn a_global_json_is_shared_if_it_is_a_switch_and_a_flag_may_have_another_field() {
     let site = Site::new("memory");
     let run = |variable: &str, value: &str, line: &str| {

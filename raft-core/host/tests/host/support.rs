@@ -157,8 +157,9 @@ impl Site {
 
     /// Returns a client that calls from an address, and trusts the present CA.
     pub(crate) fn client(&self, from: [u8; 4]) -> Client {
-        let tls =
-            raft_core_ops::certs::tls::client_config(&fs::read(self.path("certs/ca.pem")).unwrap());
+        let tls = raft_core_ops::internal::certs::tls::client_config(
+            &fs::read(self.path("certs/ca.pem")).unwrap(),
+        );
         let builder = Client::builder().tls_backend_preconfigured(tls.unwrap()).no_proxy();
         builder
             .local_address(Some(from.into()))

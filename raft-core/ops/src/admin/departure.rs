@@ -53,14 +53,8 @@ impl Inquiry {
 }
 
 /// Waits until this node can stop without taking the majority away, and to that end has the vote of
-/// an absent member passed to a standby. Its status must say that it was asked to stop. `on_wait`
-/// is called once, if it has to wait.
-pub async fn wait_until_expendable(
-    node: &Node,
-    program: Program,
-    describe: Describe<'_>,
-    on_wait: fn(),
-) {
+/// an absent member passed to a standby. Its status must say that it was asked to stop.
+pub(crate) async fn wait_until_expendable(node: &Node, program: Program, describe: Describe<'_>) {
     let own = node.status().node_id;
     for attempt in 0.. {
         // Until a vote has been passed for good, the old voters need their majority too.
@@ -70,7 +64,11 @@ pub async fn wait_until_expendable(
             return;
         }
         if attempt == 0 {
-            on_wait();
+            tracing::warn!(
+                "delaying shutdown, because the quorum needs this {}: bring the other voters back, \
+                 or let them catch up. The wait ends with --stop-wait",
+                program.noun
+            );
         }
 
         if !is_passing && let Some(votes) = vote_to_pass(&cluster, attempt) {

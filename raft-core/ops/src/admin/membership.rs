@@ -27,7 +27,7 @@ const LEADER_PAUSE: Duration = Duration::from_millis(100);
 
 /// Makes a change on the leader, wherever that is. If the leader is lost meanwhile, the next one is
 /// asked to make the same change, which is a success if it was made.
-pub async fn change_anywhere(
+pub(crate) async fn change_anywhere(
     node: &Node,
     program: Program,
     mut request: ChangeRequest,
@@ -130,7 +130,7 @@ async fn pass_on(leader: Channel, request: ChangeRequest) -> Result<ChangeReply,
 
 /// Makes a change, or describes its effect, as leader. Fails with [`Code::Aborted`] if this node
 /// does not lead.
-pub async fn change_as_leader(
+pub(crate) async fn change_as_leader(
     node: &Node,
     program: Program,
     request: &ChangeRequest,

@@ -55,7 +55,7 @@ pub fn hold(node: &Node, Program { noun, .. }: Program) -> Option<Check> {
 
 /// Returns advice for nodes that are too far apart for their timing, which should be `advised`.
 #[must_use]
-pub fn advice_on_distance(advised: Duration, Program { noun, .. }: Program) -> String {
+pub(crate) fn advice_on_distance(advised: Duration, Program { noun, .. }: Program) -> String {
     format!("give all {noun}s --max-round-trip {}ms", advised.as_millis())
 }
 

@@ -67,7 +67,7 @@ pub enum NotServing {
 }
 
 /// Returns `true` if a command has failed because no node has answered it.
-pub fn is_unreachable(error: &anyhow::Error) -> bool {
+pub(crate) fn is_unreachable(error: &anyhow::Error) -> bool {
     error.is::<AdminError>() || error.is::<NotServing>()
 }
 

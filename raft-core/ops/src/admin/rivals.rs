@@ -20,7 +20,7 @@ use tonic::transport::Endpoint;
 use tower::service_fn;
 
 /// Name of the observation of a rival.
-pub const RIVAL: &str = "rival";
+pub(crate) const RIVAL: &str = "rival";
 
 /// Version of the nodes' protocol in which they are greeted.
 const PROTOCOL_VERSION: u32 = 1;

@@ -93,14 +93,14 @@ pub(crate) fn connections(
 }
 
 /// Leaves word for commands that find no node. If that fails, they only say less.
-pub fn note_removal(data_dir: &Path) {
+pub(crate) fn note_removal(data_dir: &Path) {
     let _ = File::create_new(data_dir.join(REMOVED));
 }
 
-pub fn forget_removal(data_dir: &Path) {
+pub(crate) fn forget_removal(data_dir: &Path) {
     let _ = fs::remove_file(data_dir.join(REMOVED));
 }
 
-pub fn was_removed(data_dir: &Path) -> bool {
+pub(crate) fn was_removed(data_dir: &Path) -> bool {
     data_dir.join(REMOVED).exists()
 }

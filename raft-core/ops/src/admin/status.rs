@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use raft_core::Node;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_proto::admin::{
-    Caller, Check, ClusterStatus, DescribeManagerRequest, ManagerStatus, Member, Quorum,
+    Caller, Check, ClusterStatus, DescribeManagerRequest, ManagerStatus, Member, Quorum, Timing,
 };
 use tokio::time::{Instant, timeout};
 
@@ -16,7 +16,7 @@ use crate::clock::unix_ms;
 use crate::program::Program;
 
 /// What a node without a cluster answers when a member asks for its status.
-pub const HAS_NO_CLUSTER: &str =
+pub(crate) const HAS_NO_CLUSTER: &str =
     "it runs, but has joined no cluster; run `health` there for the reason";
 
 /// Shortest time to wait for another node, which may be busy or farther than configured.
@@ -43,7 +43,10 @@ pub fn wait_after_start(node: &Node, program: Program) -> Option<Check> {
 /// Returns the part of the status that every service has.
 pub fn describe(node: &Node, checks: [Check; 4], stop_requested: bool) -> ManagerStatus {
     let (status, until) = (node.status(), node.internal().certificate_expiry());
+    let health = node.storage_health();
+    let syncs = Timing { count: health.syncs, total_us: health.sync_time.as_micros() as u64 };
     ManagerStatus {
+        syncs: Some(syncs),
         node_id: status.node_id,
         name: node.internal().own_member().name,
         version: raft_core::metric::build().into(),
@@ -88,7 +91,7 @@ pub async fn describe_all(node: &Node, describe: Describe<'_>) -> ClusterStatus 
 }
 
 /// Works like [`describe_all`] for an operator, and adds the rivals to this node's observations.
-pub async fn describe_with_rivals(
+pub(crate) async fn describe_with_rivals(
     node: &Node,
     describe: Describe<'_>,
     neighbourhood: &Neighbourhood,

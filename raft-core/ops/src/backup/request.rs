@@ -26,10 +26,11 @@ use tonic::{Status, Streaming};
 use crate::admin::socket::channel;
 use crate::backup::request::stream::{Incoming, without_leader};
 use crate::backup::store::output::{Output, copy_verified};
+use crate::cli::output;
 use crate::program::Program;
 
 /// Empty file whose time is that of the last backup on request.
-pub const BACKED_UP: &str = "admin.backed-up";
+pub(crate) const BACKED_UP: &str = "admin.backed-up";
 
 /// What the operator wants a backup to hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,7 +60,6 @@ pub(crate) async fn back_up(
     extent: Extent,
     limit: Option<u64>,
     mut progress: impl FnMut(u64, u64) + Send + 'static,
-    warn: fn(&str),
 ) -> anyhow::Result<Made> {
     let noun = program.noun;
     let node = match channel(&data_dir, program).await {
@@ -76,7 +76,7 @@ pub(crate) async fn back_up(
     to.check()?;
     let Begun { source, warning, why_no_image, audit_id } =
         Box::pin(begin(node.clone(), program, extent, to.is_plain_file())).await?;
-    warning.iter().for_each(|text| warn(text));
+    warning.iter().for_each(|text| output::warning(text));
     let began = Instant::now();
     let mut pace = move |copied: u64, all: u64| {
         progress(copied, all);
@@ -96,7 +96,7 @@ pub(crate) async fn back_up(
         if !summary.is_fenced
             && let Err(error) = note_backup(&data_dir)
         {
-            warn(&format!("the {noun}'s metrics do not show this backup: {error}"));
+            output::warning(&format!("the {noun}'s metrics do not show this backup: {error}"));
         }
         Ok(summary)
     });
@@ -108,7 +108,9 @@ pub(crate) async fn back_up(
         };
         if let Err(status) = BackupServiceClient::new(node).end_backup(end).await {
             let why = status.message();
-            warn(&format!("the {noun}'s audit log may lack the outcome of this backup: {why}"));
+            output::warning(&format!(
+                "the {noun}'s audit log may lack the outcome of this backup: {why}"
+            ));
         }
     }
     Ok(Made { summary: copied?, why_no_image })
@@ -187,13 +189,13 @@ fn is_stopped(data_dir: &Path) -> bool {
 }
 
 /// Records that a backup was made now, for the node's metrics.
-pub fn note_backup(data_dir: &Path) -> io::Result<()> {
+pub(crate) fn note_backup(data_dir: &Path) -> io::Result<()> {
     // The last one may belong to root, and root must not follow a link of the node's user.
     let _ = fs::remove_file(data_dir.join(BACKED_UP));
     File::create_new(data_dir.join(BACKED_UP)).map(drop)
 }
 
-/// Returns the time of the last [`note_backup`], since 1970, unless that is in the future.
+/// Returns the time of the last `note_backup`, since 1970, unless that is in the future.
 pub fn noted_backup(data_dir: &Path) -> Option<Duration> {
     let made = fs::metadata(data_dir.join(BACKED_UP)).ok()?.modified().ok()?;
     made.elapsed().and(made.duration_since(UNIX_EPOCH)).ok()

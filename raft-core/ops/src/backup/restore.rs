@@ -67,7 +67,7 @@ pub fn wanted(node: Config, attempt: u64) -> Restore {
 }
 
 /// Returns the addresses at which other nodes answer, of all that the settings lead to.
-pub async fn running_others(node: &Config) -> Vec<String> {
+pub(crate) async fn running_others(node: &Config) -> Vec<String> {
     let others = Neighbourhood::of(node).addresses().await;
     let answers = async |address: &String| {
         matches!(timeout(ANSWER_TIMEOUT, raft_core_net::dial(address)).await, Ok(Ok(_)))
@@ -158,7 +158,7 @@ impl HoldGuard {
 
 /// Gives everything that root has written in a directory to its owner, because the node may run
 /// as that user. What other users write is theirs already.
-pub fn give_to_owner(directory: &Path, foreign: &[PathBuf]) -> anyhow::Result<()> {
+pub(crate) fn give_to_owner(directory: &Path, foreign: &[PathBuf]) -> anyhow::Result<()> {
     if !geteuid().is_root() {
         return Ok(());
     }

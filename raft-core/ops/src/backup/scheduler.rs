@@ -22,11 +22,11 @@ use telegraph_proto::admin::{Check, ScheduledBackupReply};
 use tokio::time::sleep;
 use tonic::Status;
 
-use crate::backup::scheduler::archived_backups::{Archive, Report, TICK, has_cluster};
+use crate::backup::scheduler::archived_backups::{Archive, TICK, has_cluster};
 use crate::backup::scheduler::archived_log::{KEEP_LOG_BYTES, LogArchive, reach_backup};
 use crate::backup::scheduler::continuity::{advice, note_start};
 use crate::backup::scheduler::findings::Shared;
-use crate::backup::scheduler::plain_backups::{BackupSchedule, Notice};
+use crate::backup::scheduler::plain_backups::{BackupSchedule, log_problem};
 use crate::backup::store::directory::{backups_below, veto};
 use crate::backup::store::encryption::Recipients;
 use crate::backup::store::{Store, bucket_of};
@@ -82,8 +82,10 @@ impl BackupPlan {
             "backup-dir",
             "it must be a local path; a bucket belongs in --backup-url",
         )?;
-        if let Some(BackupSchedule { directory: url, every, keep }) = &uploads {
+        if let Some(BackupSchedule { directory: url, .. }) = &uploads {
             bucket_of(url).map_err(wrong("backup-url"))?;
+        }
+        for BackupSchedule { every, keep, .. } in local.iter().chain(&uploads) {
             require(every.as_secs() >= 60, "backup-every", "must be at least a minute")?;
             require(*keep > 0, "backup-keep", "must be at least 1")?;
         }
@@ -135,7 +137,7 @@ impl BackupPlan {
 
     /// Implements `--wait-for-restore`: the node forms no cluster while a location holds backups.
     /// Damaged ones count too, because they also show that the service has existed.
-    pub fn wait_for_restore(&self, node: NodeBuilder, program: Program) -> NodeBuilder {
+    pub(crate) fn wait_for_restore(&self, node: NodeBuilder, program: Program) -> NodeBuilder {
         if self.is_empty() {
             return node;
         }
@@ -158,13 +160,7 @@ impl BackupPlan {
     }
 
     /// Makes backups until it is dropped. The names of plain files begin with `name`.
-    pub async fn run(
-        self,
-        node: Node,
-        tasks: Tasks,
-        name: &str,
-        report: impl Fn(Notice<'_>) + Clone + Send + Sync + 'static,
-    ) {
+    pub async fn run(self, node: Node, tasks: Tasks, name: &str) {
         let mut threads = Vec::new();
         // Hashing, TLS and a hanging disk must delay neither consensus nor another of these tasks.
         let mut spawn = |task: &'static str, work: BoxFuture<'static, ()>| {
@@ -180,36 +176,34 @@ impl BackupPlan {
 
         for archive in self.locations() {
             note_start(&archive.shared, &node);
-            let work = make_backups(Arc::clone(archive), node.clone(), name.into(), report.clone());
+            let work = make_backups(Arc::clone(archive), node.clone(), name.into());
             spawn(archive.tasks().backups, Box::pin(work));
 
             let Some(every) = archive.log_every else { continue };
             let task = archive.tasks().log;
             let log = LogArchive::new(Arc::clone(archive), node.clone(), every);
-            let report = report.clone();
-            let work = async move { log.run(&report).await };
-            spawn(task, Box::pin(work));
+            spawn(task, Box::pin(log.run()));
         }
 
         loop {
             sleep(TICK).await;
-            self.watch(&node, &report);
+            self.watch(&node);
         }
     }
 
     /// Records the failures that no task can report itself, because it hangs or seems to succeed.
-    fn watch(&self, node: &Node, report: Report<'_>) {
+    fn watch(&self, node: &Node) {
         let errors = node.task_errors();
         let fail = |task, error: &str| {
             if errors.fail(task, error) {
-                report(Notice::TaskFailed { task, error });
+                log_problem(task, error);
             }
         };
 
         for archive in self.locations() {
             let tasks = archive.tasks();
             if archive.is_late() && !errors.is_failing(tasks.backups) {
-                archive.fail(node, "they take longer than --backup-every", report);
+                archive.fail(node, "they take longer than --backup-every");
             }
             let lags =
                 archive.log_every.is_some_and(|it| unarchived(archive, node) > it + LOG_GRACE);
@@ -227,7 +221,7 @@ impl BackupPlan {
     }
 
     /// Makes a backup in each location now, and waits until all are stored.
-    pub async fn back_up_now(
+    pub(crate) async fn back_up_now(
         &self,
         node: &Node,
         tasks: &Tasks,
@@ -330,18 +324,13 @@ impl BackupPlan {
     }
 }
 
-async fn make_backups(
-    archive: Arc<Archive>,
-    node: Node,
-    name: String,
-    report: impl Fn(Notice<'_>) + Send + Sync + 'static,
-) {
+async fn make_backups(archive: Arc<Archive>, node: Node, name: String) {
     // Pieces need the folder of a history, so a directory with them is kept by names too.
     if archive.is_bucket() || !archive.recipients.is_empty() || archive.log_every.is_some() {
-        let backups = Box::pin(archive.run(&node, &report));
-        join(backups, Box::pin(retention::run(&archive, &node, &report))).await;
+        let backups = Box::pin(archive.run(&node));
+        join(backups, Box::pin(retention::run(&archive, &node))).await;
     } else {
-        plain_backups::run(&archive.shared, archive.schedule.clone(), node, &name, report).await;
+        plain_backups::run(&archive.shared, archive.schedule.clone(), node, &name).await;
     }
 }
 

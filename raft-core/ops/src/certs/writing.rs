@@ -9,10 +9,7 @@ use raft_core_base::disk::{RealDisk, Replacement, replace, text};
 
 /// Replaces or creates files in their order, durably. All are written before the first is replaced.
 /// If one then cannot be, such as a mount point, those that were replaced get their content back.
-pub(super) fn replace_all<'a>(
-    files: &[(&'a Path, &[u8])],
-    on_failed_rollback: fn(&Path, &io::Error),
-) -> Result<(), (&'a Path, io::Error)> {
+pub(super) fn replace_all<'a>(files: &[(&'a Path, &[u8])]) -> Result<(), (&'a Path, io::Error)> {
     let mut prepared = Vec::new();
     for &(path, pem) in files {
         prepared.push((path, prepare(path, pem).map_err(|error| (path, error))?));
@@ -23,7 +20,12 @@ pub(super) fn replace_all<'a>(
         if let Err(error) = new.commit() {
             for (path, old) in replaced {
                 if let Err(error) = replace(&RealDisk, path, &old) {
-                    on_failed_rollback(path, &error);
+                    tracing::warn!(
+                        path = %path.display(),
+                        %error,
+                        "failed to roll a file back after a failed certificate update; check that \
+                         the certificate and key files still match"
+                    );
                 }
             }
             return Err((path, error));

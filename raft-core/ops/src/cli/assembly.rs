@@ -6,7 +6,6 @@ use std::str::FromStr;
 use raft_core::membership::Assembly;
 use raft_core_base::input::Host;
 use raft_core_net::discovery::{AddressRange, Discovery, DnsAlias, Sweep};
-use serde::Deserialize;
 
 /// Port for other nodes' calls, unless another one is given.
 pub const RAFT_PORT: u16 = 7000;
@@ -14,8 +13,7 @@ pub const RAFT_PORT: u16 = 7000;
 pub const REST_PORT: u16 = 8000;
 
 /// Host with an optional port: `node-1`, `10.0.0.1:7001`, `::1` or `[::1]:7001`.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "String")]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostFlag(Host);
 
 impl HostFlag {
@@ -52,8 +50,7 @@ impl FromStr for HostFlag {
 }
 
 /// Range of IPv4 addresses: `10.0.0.0/24` or `10.0.0.1-10.0.0.9`.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "String")]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScanFlag(AddressRange);
 
 impl FromStr for ScanFlag {
@@ -64,50 +61,22 @@ impl FromStr for ScanFlag {
     }
 }
 
-impl TryFrom<String> for HostFlag {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        text.parse()
-    }
-}
-
-impl TryFrom<String> for ScanFlag {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        text.parse()
-    }
-}
-
 /// Returns the name of this machine, which is the default name of a node.
 pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
-/// Returns the variable to read for a setting whose usual one is `variable`. That of
-/// `--discovery-host` has two spellings, and the other counts if only it has a value.
-pub fn spelling_in_use(variable: String) -> String {
-    let other = match variable.rsplit_once("_DISCOVERY_") {
-        Some((prefix, "HOST")) => format!("{prefix}_DISCOVERY_HOSTS"),
-        Some((prefix, "HOSTS")) => format!("{prefix}_DISCOVERY_HOST"),
-        _ => return variable,
-    };
-    let has_value = |name: &str| std::env::var_os(name).is_some_and(|it| !it.is_empty());
-    if has_value(&other) && !has_value(&variable) { other } else { variable }
-}
-
 /// Sources of the addresses of other nodes.
 #[derive(Debug, Clone, Default)]
-pub struct Sources {
-    pub hosts: Vec<HostFlag>,
-    pub dns: Option<HostFlag>,
-    pub scan: Option<ScanFlag>,
+pub(crate) struct Sources {
+    pub(crate) hosts: Vec<HostFlag>,
+    pub(crate) dns: Option<HostFlag>,
+    pub(crate) scan: Option<ScanFlag>,
 }
 
 /// Returns the settings of the node `name`, which others reach at `host` and at the ports of the
 /// two addresses it listens on. Those ports are also the default for the others.
-pub fn assembly(
+pub(crate) fn assembly(
     name: String,
     host: &HostFlag,
     bootstrap_expect: u32,

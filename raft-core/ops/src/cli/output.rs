@@ -44,7 +44,7 @@ pub fn table(rows: &[Vec<String>]) {
 }
 
 /// Prints the effect of a change. `done` completes a sentence about the member.
-pub fn print_change(noun: &str, reply: &ChangeReply, is_dry_run: bool, done: &str) {
+pub(crate) fn print_change(noun: &str, reply: &ChangeReply, is_dry_run: bool, done: &str) {
     let name = reply.member.as_ref().map(name).unwrap_or_default();
     let name = if name == "0" { format!("another {noun}") } else { name };
     let (before, after) = (reply.before.unwrap_or_default(), reply.after.unwrap_or_default());
@@ -64,7 +64,7 @@ pub fn print_change(noun: &str, reply: &ChangeReply, is_dry_run: bool, done: &st
 }
 
 /// Prints the members with their votes and addresses.
-pub fn print_members(noun: &str, cluster: &ClusterStatus, as_json: bool) {
+pub(crate) fn print_members(noun: &str, cluster: &ClusterStatus, as_json: bool) {
     if as_json {
         let members: Vec<Value> = cluster.members.iter().map(member_as_json).collect();
         line(&json!({ "members": members }).to_string());
@@ -82,7 +82,7 @@ pub fn print_members(noun: &str, cluster: &ClusterStatus, as_json: bool) {
 }
 
 /// Prints what the node that was asked has found in order, and the problems of all nodes.
-pub fn print_observations(program: Program, cluster: &ClusterStatus) {
+pub(crate) fn print_observations(program: Program, cluster: &ClusterStatus) {
     let observed = own_status(cluster).into_iter().flat_map(|status| &status.observations);
     for fine in observed.filter(|it| it.is_met) {
         line(&format!("{:9} {}", fine.name, fine.detail));
@@ -95,7 +95,7 @@ pub fn check_line(check: &Check) -> String {
     format!("[{}]{} {}", if check.is_met { '+' } else { '-' }, check.name, check.detail)
 }
 
-pub fn voters_as_json(cluster: &ClusterStatus) -> Value {
+pub(crate) fn voters_as_json(cluster: &ClusterStatus) -> Value {
     let mut json = quorum_as_json(cluster.quorum.unwrap_or_default());
     json["spare"] = json!(spare_voters(cluster));
     json
@@ -105,7 +105,7 @@ fn quorum_as_json(quorum: Quorum) -> Value {
     json!({ "voters": quorum.voters, "answering": quorum.answering, "spare": spare(quorum) })
 }
 
-pub fn member_as_json(member: &Member) -> Value {
+pub(crate) fn member_as_json(member: &Member) -> Value {
     json!({
         "node_id": member.node_id,
         "name": member.name,
@@ -115,7 +115,7 @@ pub fn member_as_json(member: &Member) -> Value {
     })
 }
 
-pub fn change_as_json(reply: &ChangeReply) -> Value {
+pub(crate) fn change_as_json(reply: &ChangeReply) -> Value {
     json!({
         "changed": !reply.is_unchanged,
         "member": reply.member.as_ref().map(member_as_json),

@@ -5,16 +5,14 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 /// Signals that would otherwise end the process.
 #[derive(Debug)]
 pub struct Signals {
-    on_hangup: fn(),
     terminate: Signal,
     interrupt: Signal,
     hangup: Signal,
 }
 
 impl Signals {
-    pub fn listen(on_hangup: fn()) -> std::io::Result<Self> {
+    pub fn listen() -> std::io::Result<Self> {
         Ok(Self {
-            on_hangup,
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
             hangup: signal(SignalKind::hangup())?,
@@ -29,7 +27,7 @@ impl Signals {
                 _ = self.interrupt.recv() => return,
                 _ = self.hangup.recv() => {}
             }
-            (self.on_hangup)();
+            tracing::info!("SIGHUP is not needed: changed certificates are loaded by themselves");
         }
     }
 }

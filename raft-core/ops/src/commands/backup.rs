@@ -21,14 +21,15 @@ use crate::backup::store::directory::is_backup;
 use crate::backup::store::encryption::Recipients;
 use crate::backup::store::output::Output;
 use crate::cli::output::{result, warning};
-use crate::commands::particulars::{Particulars, Target};
+use crate::commands::particulars::Particulars;
+use crate::commands::target::Target;
 use crate::program::Program;
 
 /// Time between two lines of progress.
 const PROGRESS_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Args)]
-pub struct BackupArgs<T: Target> {
+pub struct BackupArgs {
     /// File to create, which must not exist, or - for standard output.
     #[arg(required_unless_present = "action:scheduled")]
     file: Option<PathBuf>,
@@ -42,7 +43,7 @@ pub struct BackupArgs<T: Target> {
     #[arg(long, value_name = "PUBLIC_KEYS")]
     backup_recipients: Vec<String>,
     #[command(flatten)]
-    target: T,
+    target: Target,
     /// Maximum number of bytes to copy in a second, for example 20M. For a running member.
     #[arg(long, value_name = "BYTES", value_parser = rate)]
     limit: Option<u64>,
@@ -65,9 +66,9 @@ fn rate(text: &str) -> Result<u64, String> {
     bytes.ok_or_else(|| format!("{text:?} is not a size such as 500k, 20M or 1G"))
 }
 
-impl<T: Target> BackupArgs<T> {
+impl BackupArgs {
     pub(super) async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
-        let &Particulars { program, warn_of_backup, .. } = of;
+        let program = of.program;
         let Self { file, backup_recipients, target, limit, before, snapshot, with_log, .. } = self;
         let Some(file) = file else { return make_scheduled(of, &target).await };
 
@@ -80,10 +81,8 @@ impl<T: Target> BackupArgs<T> {
         if to.recipients.is_unset() && !to.is_standard() {
             plaintext::check_file(&to.file).await?;
         }
-        // An application's own log may go to standard output.
-        let warn = if to.is_standard() { warning } else { warn_of_backup };
         // A script may read both streams as one JSON object.
-        if !to.is_standard() && !target.wants_json() && !is_backup(&to.file) {
+        if !to.is_standard() && !target.json && !is_backup(&to.file) {
             warning(
                 "in a directory, `backups` finds only names that end in .backup or .backup.age",
             );
@@ -93,18 +92,18 @@ impl<T: Target> BackupArgs<T> {
             (_, true) => Extent::WithLog,
             _ => Extent::Usual,
         };
-        let from = target.data_dir()?;
+        let from = target.data_dir();
         let Made { summary: made, why_no_image } = match before {
             Some(_) => Made { summary: back_up_stopped(&from, &to, before)?, why_no_image: None },
-            None => back_up(program, from, to.clone(), extent, limit, progress_bar(), warn)
+            None => back_up(program, from, to.clone(), extent, limit, progress_bar())
                 .await
                 .map_err(|error| match error.downcast::<tonic::Status>() {
-                Ok(status) => refusal(program, &status),
-                Err(other) => other,
-            })?,
+                    Ok(status) => refusal(program, &status),
+                    Err(other) => other,
+                })?,
         };
         if made.is_fenced {
-            warn("this replica is fenced: keep the backup to find the cause, not to restore it");
+            warning("this replica is fenced: keep the backup to find the cause, not to restore it");
         }
         let mut json = describe(&to.file, &made);
         json["entries"] = made.entries.into();
@@ -118,20 +117,20 @@ impl<T: Target> BackupArgs<T> {
         }
         let text = |name: &str| format!("Wrote {name} with the state up to {}.{note}", made.last);
         if to.is_standard() {
-            let said = if target.wants_json() { json.to_string() } else { text("a backup") };
+            let said = if target.json { json.to_string() } else { text("a backup") };
             let _ = writeln!(std::io::stderr(), "{said}");
         } else {
-            result(target.wants_json(), &json, &text(&to.file.to_string_lossy()));
+            result(target.json, &json, &text(&to.file.to_string_lossy()));
         }
         Ok(ExitCode::SUCCESS)
     }
 }
 
-/// Returns the first choice among the command's own, the running node's and that of the settings.
+/// Returns the choice of the command or its settings, or else that of the running node.
 async fn choose_recipients(
     given: &[String],
     program: Program,
-    target: &impl Target,
+    target: &Target,
 ) -> anyhow::Result<Recipients> {
     let parse = |texts: &[String]| Recipients::parse(texts).context("--backup-recipients");
     let given = parse(given)?;
@@ -139,24 +138,24 @@ async fn choose_recipients(
         return Ok(given);
     }
 
-    let node = target.node(program, Duration::ZERO)?;
+    let node = target.node(program, Duration::ZERO);
     let running = match node.status().await {
         Ok(status) => status.backup_recipients,
         // The backup itself finds out whether the node is stopped, and fails otherwise.
         Err(error) if error.is::<AdminError>() => Vec::new(),
         Err(error) => return Err(error),
     };
-    if running.is_empty() { parse(&target.recipients()?) } else { parse(&running) }
+    parse(&running)
 }
 
-async fn make_scheduled(of: &Particulars, target: &impl Target) -> anyhow::Result<ExitCode> {
+async fn make_scheduled(of: &Particulars, target: &Target) -> anyhow::Result<ExitCode> {
     let make = async |to| {
         BackupScheduleServiceClient::new(to).make_scheduled_backup(ScheduledBackupRequest {}).await
     };
     // The node limits each step of an upload, and their number depends on the data.
-    let made = target.node(of.program, Duration::from_hours(24))?.call(make).await?;
+    let made = target.node(of.program, Duration::from_hours(24)).call(make).await?;
     let text = format!("Wrote {}", made.files.join("\nWrote "));
-    result(target.wants_json(), &json!({ "files": made.files }), &text);
+    result(target.json, &json!({ "files": made.files }), &text);
     Ok(ExitCode::SUCCESS)
 }
 

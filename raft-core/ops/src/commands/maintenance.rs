@@ -9,7 +9,8 @@ use telegraph_proto::admin::clock_service_client::ClockServiceClient;
 use telegraph_proto::admin::{AcceptClockRequest, LogFilter};
 
 use crate::cli::output::result;
-use crate::commands::particulars::{Particulars, Target};
+use crate::commands::particulars::Particulars;
+use crate::commands::target::Target;
 
 /// Time for which a node may wait for a quorum, also at the greatest distance.
 const QUORUM_TIMEOUT: Duration = Duration::from_mins(2);
@@ -18,12 +19,12 @@ const QUORUM_TIMEOUT: Duration = Duration::from_mins(2);
 pub(super) async fn log_level(
     of: &Particulars,
     filter: Option<String>,
-    target: &impl Target,
+    target: &Target,
 ) -> anyhow::Result<ExitCode> {
     let set = async |to| AdminServiceClient::new(to).set_log_filter(LogFilter { filter }).await;
-    let reply = target.node(of.program, Duration::ZERO)?.call(set).await?;
+    let reply = target.node(of.program, Duration::ZERO).call(set).await?;
     let filter = reply.filter.unwrap_or_default();
-    result(target.wants_json(), &json!({ "filter": filter }), &filter);
+    result(target.json, &json!({ "filter": filter }), &filter);
     Ok(ExitCode::SUCCESS)
 }
 
@@ -31,7 +32,7 @@ pub(super) async fn log_level(
 pub(super) async fn accept_clock(
     of: &Particulars,
     is_confirmed: bool,
-    target: &impl Target,
+    target: &Target,
 ) -> anyhow::Result<ExitCode> {
     anyhow::ensure!(
         is_confirmed,
@@ -41,9 +42,9 @@ pub(super) async fn accept_clock(
     );
 
     let accept = async |to| ClockServiceClient::new(to).accept_clock(AcceptClockRequest {}).await;
-    target.node(of.program, QUORUM_TIMEOUT)?.call(accept).await?;
+    target.node(of.program, QUORUM_TIMEOUT).call(accept).await?;
     let noun = of.program.noun;
     let text = format!("log time has moved to the clocks of a majority of the {noun}s");
-    result(target.wants_json(), &json!({ "accepted": true }), &text);
+    result(target.json, &json!({ "accepted": true }), &text);
     Ok(ExitCode::SUCCESS)
 }

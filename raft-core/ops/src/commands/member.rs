@@ -16,18 +16,19 @@ use crate::cli::duration;
 use crate::cli::output::{
     change_as_json, line, print_change, print_members, readiness_code, result,
 };
-use crate::commands::particulars::{Particulars, Target};
+use crate::commands::particulars::Particulars;
+use crate::commands::target::Target;
 
 #[derive(Debug, Subcommand)]
-pub enum MemberCommand<T: Target> {
+pub enum MemberCommand {
     /// List the members with their votes, names, ids and addresses.
-    List(T),
+    List(Target),
     /// Give a vote to a standby, once it has kept up for ten seconds.
     Promote {
         /// Name or id of the standby.
         member: String,
         #[command(flatten)]
-        how: ChangeArgs<T>,
+        how: ChangeArgs,
     },
     /// Remove a member, alive or not, and give its vote to a standby, in one step.
     Replace {
@@ -36,14 +37,14 @@ pub enum MemberCommand<T: Target> {
         /// Name or id of the standby.
         new: String,
         #[command(flatten)]
-        how: ChangeArgs<T>,
+        how: ChangeArgs,
     },
     /// Remove a member. It stops, and can return only with an empty data directory.
     Remove {
         /// Name or id of the member.
         member: String,
         #[command(flatten)]
-        how: ChangeArgs<T>,
+        how: ChangeArgs,
     },
     /// Exit with 0 if the quorum can spare these members, and with 3 if not: all at once if they
     /// are a minority, and otherwise each in turn. One or two voters pass when all are ready.
@@ -52,14 +53,14 @@ pub enum MemberCommand<T: Target> {
         #[arg(value_name = "MEMBER", required = true)]
         members: Vec<String>,
         #[command(flatten)]
-        target: T,
+        target: Target,
     },
 }
 
 #[derive(Debug, Args)]
-pub struct ChangeArgs<T: Target> {
+pub struct ChangeArgs {
     #[command(flatten)]
-    target: T,
+    target: Target,
     /// Change nothing, but show what the change would mean for the quorum.
     #[arg(long)]
     dry_run: bool,
@@ -68,12 +69,12 @@ pub struct ChangeArgs<T: Target> {
     timeout: Duration,
 }
 
-impl<T: Target> MemberCommand<T> {
+impl MemberCommand {
     pub async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
         match self {
             Self::List(target) => {
-                let cluster = target.node(of.program, Duration::ZERO)?.cluster().await?;
-                print_members(of.program.noun, &cluster, target.wants_json());
+                let cluster = target.node(of.program, Duration::ZERO).cluster().await?;
+                print_members(of.program.noun, &cluster, target.json);
                 Ok(ExitCode::SUCCESS)
             }
             Self::Promote { member, how } => how.make(of, Change::Promote(member)).await,
@@ -82,18 +83,18 @@ impl<T: Target> MemberCommand<T> {
             }
             Self::Remove { member, how, .. } => how.make(of, Change::Remove(member)).await,
             Self::CanRestart { members, target } => {
-                let node = target.node(of.program, Duration::ZERO)?;
+                let node = target.node(of.program, Duration::ZERO);
                 let obstacle = ask_for_restart(&node, &members).await?;
                 let json = json!({ "can_restart": obstacle.is_none(), "obstacle": obstacle });
                 let text = obstacle.as_ref().map_or("yes".into(), |why| format!("no: {why}"));
-                result(target.wants_json(), &json, &text);
+                result(target.json, &json, &text);
                 Ok(readiness_code(obstacle.is_none()))
             }
         }
     }
 }
 
-impl<T: Target> ChangeArgs<T> {
+impl ChangeArgs {
     /// Makes a change, or only tries it, and prints its effect.
     pub async fn make(&self, of: &Particulars, change: Change) -> anyhow::Result<ExitCode> {
         let &Self { ref target, dry_run, timeout } = self;
@@ -101,13 +102,13 @@ impl<T: Target> ChangeArgs<T> {
         let request =
             ChangeRequest { caller: None, dry_run, timeout_ms, change: Some(change.clone()) };
         let send = async |to| {
-            if gives_vote(&change) && !dry_run && !target.wants_json() {
+            if gives_vote(&change) && !dry_run && !target.json {
                 let _ = writeln!(stderr(), "waiting until the standby has kept up for ten seconds");
             }
             AdminServiceClient::new(to).change(request).await
         };
-        let reply = target.node(of.program, timeout)?.call(send).await?;
-        if target.wants_json() {
+        let reply = target.node(of.program, timeout).call(send).await?;
+        if target.json {
             line(&change_as_json(&reply).to_string());
         } else {
             print_change(of.program.noun, &reply, dry_run, &outcome(&change));

@@ -200,7 +200,7 @@ impl<D: Destination> RecoverArgs<D> {
         }
 
         let wanted = wanted(config.clone(), *attempt);
-        let own_files = [of.machine_files, &[SOCKET, REMOVED, BACKED_UP]].concat();
+        let own_files = [of.program.machine_files, &[SOCKET, REMOVED, BACKED_UP]].concat();
         let mut recovered = recover_only(&wanted, &own_files)?;
         recovered.left.retain(|path| !of.audit_log.iter().any(|log| path.ends_with(log.file)));
         record(of, &wanted.data_dir, "recover", String::new());
@@ -216,7 +216,7 @@ impl<D: Destination> RecoverArgs<D> {
         for path in &recovered.left {
             line(&format!("left alone  {}", path.display()));
         }
-        for name in ["log", "snapshots"].iter().chain(of.machine_files) {
+        for name in ["log", "snapshots"].iter().chain(of.program.machine_files) {
             if kept.join(name).is_symlink() {
                 warning(&format!("{name} was a link; the new one lies in the data directory"));
             }

@@ -1,27 +1,21 @@
 //! The operator's commands of every service. Their doc comments are the program's help.
 
 use std::process::ExitCode;
-use std::time::Duration;
 
-use clap::{Arg, ArgAction, Command, Subcommand};
+use clap::{Args, Subcommand};
 
 use crate::backup::restore::trial::Load;
+use crate::commands::certs::{self, Directory};
 use crate::commands::member::MemberCommand;
-use crate::commands::particulars::{Particulars, Target as _};
+use crate::commands::particulars::Particulars;
+use crate::commands::status::{HealthArgs, StatusArgs};
 use crate::doctor::running::State;
-use crate::embedded::certs::CertsCommand;
 use crate::embedded::flags::ServeFlags;
-use crate::embedded::particulars::{NodeArgs, TargetArgs};
-use crate::embedded::status;
-use crate::embedded::switches::add_if_free;
 use crate::embedded::upgrade::UpgradeCommand;
 use crate::{commands, doctor};
 
 /// The commands that take all settings of a node.
 pub const WITH_SETTINGS: [&str; 3] = ["doctor", "restore", "recover"];
-
-/// Beginning of the id of a flag that is accepted and has no effect.
-pub(super) const IGNORED: &str = "ignored:";
 
 #[derive(Subcommand)]
 pub enum CommonCommand<F: ServeFlags> {
@@ -29,15 +23,9 @@ pub enum CommonCommand<F: ServeFlags> {
     #[command(subcommand)]
     Certs(CertsCommand),
     /// Show all nodes, their roles and their problems.
-    Status(TargetArgs),
+    Status(StatusArgs),
     /// Check whether this node is ready for callers.
-    Health {
-        /// Only check that it runs. Use this for the health check of a container.
-        #[arg(long)]
-        live: bool,
-        #[command(flatten)]
-        target: TargetArgs,
-    },
+    Health(HealthArgs),
     /// Check for common problems: certificate, disk, ports, names, leader, clocks and other
     /// clusters. Takes the node's settings, and works whether the node runs or not.
     Doctor {
@@ -45,35 +33,50 @@ pub enum CommonCommand<F: ServeFlags> {
         #[arg(long)]
         json: bool,
         #[command(flatten)]
-        settings: Box<NodeArgs<F>>,
+        settings: Box<F>,
     },
     /// List and change the members. To add a node, just start it.
     #[command(subcommand)]
-    Member(MemberCommand<TargetArgs>),
+    Member(MemberCommand),
     #[command(flatten)]
-    Shared(commands::Command<TargetArgs, NodeArgs<F>>),
+    Shared(commands::Command<F>),
     /// Turn on what a newer raft-core offers, once all nodes run it.
     #[command(subcommand)]
     Upgrade(UpgradeCommand),
 }
 
+#[derive(Subcommand)]
+pub enum CertsCommand {
+    #[command(flatten)]
+    Shared(certs::CertsCommand<NoFlags>),
+    /// Issue or replace the certificate of a program that calls embedded nodes with
+    /// raft-core-client. It allows commands and queries. Callers of an HTTP API need none.
+    Client {
+        /// Name of the client. Its files are client-NAME.pem and client-NAME.key.
+        name: String,
+        #[command(flatten)]
+        directory: Directory,
+    },
+}
+
+#[derive(Args)]
+#[group(skip)]
+pub struct NoFlags {}
+
 impl<F: ServeFlags> CommonCommand<F> {
     pub async fn run(self, of: &Particulars, load: Load<'_>) -> anyhow::Result<ExitCode> {
         let program = of.program;
         match self {
-            Self::Certs(command) => command.run(program)?,
-            Self::Status(target) => {
-                let cluster = target.node(program, Duration::ZERO)?.cluster().await?;
-                return Ok(status::print_status(program, &cluster, target.wants_json()));
+            Self::Certs(CertsCommand::Shared(command)) => command.run(of, |_, _| Ok(()))?,
+            Self::Certs(CertsCommand::Client { name, directory }) => {
+                certs::client(&directory.files(program), &name)?;
             }
-            Self::Health { live, target } => {
-                let own = target.node(program, Duration::ZERO)?.status().await?;
-                return Ok(status::print_health(&own, live, target.wants_json()));
-            }
+            Self::Status(args) => return args.run(of).await,
+            Self::Health(args) => return args.run(program).await,
             Self::Doctor { json, settings } => {
-                let node = settings.flags.config(program, &settings.switches)?;
+                let node = settings.config(program)?;
                 let state = State::of(program, &node.data_dir).await;
-                let http = settings.flags.http_address()?;
+                let http = settings.http_address()?;
                 let found = doctor::examine(program, &node, http, &state, 0).await;
                 return Ok(doctor::report(&found, json));
             }
@@ -83,25 +86,4 @@ impl<F: ServeFlags> CommonCommand<F> {
         }
         Ok(ExitCode::SUCCESS)
     }
-}
-
-/// Lets a command ignore the application's flags of `serve`, so that an operator can copy the whole
-/// line of a node.
-pub fn ignoring_flags_of(serve: &Command, command: Command) -> Command {
-    let local = serve.get_arguments().filter(|flag| !flag.is_global_set());
-    // A program may have given these names another meaning in `serve` alone.
-    let local =
-        local.filter(|flag| flag.get_short() != Some('h') && flag.get_long() != Some("help"));
-    add_if_free(command, local.filter_map(ignored).collect())
-}
-
-/// Returns a flag that takes what this one takes, and has no effect.
-pub fn ignored(flag: &Arg) -> Option<Arg> {
-    let long = flag.get_long()?.to_owned();
-    let copy = Arg::new(format!("{IGNORED}{long}")).long(long).short(flag.get_short()).hide(true);
-    if !flag.get_action().takes_values() {
-        return Some(copy.action(ArgAction::Count));
-    }
-    let copy = copy.action(ArgAction::Append).allow_negative_numbers(true);
-    Some(copy.num_args(flag.get_num_args().unwrap_or_default()))
 }

@@ -19,9 +19,9 @@ use crate::backup::restore::moment::{MOMENT, MomentFlags, PAST};
 use crate::backup::restore::point_in_time::Rewound;
 use crate::backup::store::input::{IdentityFlag, PlainFile, room_for_copy};
 use crate::cli::output::warning;
-use crate::embedded::flags::DataDir;
 use crate::embedded::inspection::{Lines, Subject};
 use crate::program::Program;
+use crate::settings::DataDir;
 
 #[derive(Args)]
 #[command(mut_group(MOMENT, |it| it.requires("backup")))]

@@ -17,17 +17,22 @@ use raft_core::{Node, NodeBuilder, Position};
 use crate::backup::restore::contents::{Content, ReadContent};
 use crate::backup::restore::trial::{self, Trial};
 use crate::embedded::apart;
-use crate::embedded::commands::{CommonCommand, WITH_SETTINGS, ignoring_flags_of};
-use crate::embedded::error::{Error, report};
+use crate::embedded::commands::{CommonCommand, WITH_SETTINGS};
+use crate::embedded::error::Error;
 use crate::embedded::flags::ClusterFlags;
 use crate::embedded::inspection::{Inspector, Lines, Subject, lines_of, proposals, write_log};
 use crate::embedded::launch::{Launch, Started};
 use crate::embedded::listing::LogArgs;
 use crate::embedded::particulars::{self, content_of};
 use crate::embedded::running::Running;
-use crate::embedded::settings::{Settings, all_flags, is_setting};
-use crate::embedded::sources::{Defaults, Sources, warn_of_typos};
+use crate::embedded::settings::Settings;
+use crate::embedded::threads::NodeThreads;
+use crate::exit::report;
 use crate::program::Program;
+use crate::sources::Sources;
+use crate::sources::beside::{flags_of, ignoring_flags_of, is_ours};
+use crate::sources::file::Defaults;
+use crate::sources::variables::warn_of_typos;
 
 const UNTYPED: &str = "this program cannot print its commands, because it does not call \
                        `Operator::with_protocol`";
@@ -38,7 +43,7 @@ const NO_TRIAL: &str = "this program cannot load a backup for a trial, because i
 type Loading<'a> = BoxFuture<'a, anyhow::Result<Option<Content>>>;
 
 /// Starts the node of a program that has its own `main`, and runs the operator's commands for it.
-/// It installs no runtime, subscriber, signal handler or HTTP port.
+/// It installs no subscriber, signal handler or HTTP port.
 #[derive(Clone)]
 #[must_use]
 pub struct Operator {
@@ -68,7 +73,7 @@ impl Operator {
     /// in a later release.
     pub fn new(name: &'static str) -> Operator {
         Operator {
-            program: particulars::program(name),
+            program: Program::service(name),
             content: Content::of_any_service,
             load: None,
             log_of_node: |_, _| lines_of(|_| bail!(UNTYPED)),
@@ -127,6 +132,9 @@ impl Operator {
     /// leave its directory, addresses and gRPC services as they are. That directory already exists,
     /// and has the socket that tells operators of the start.
     ///
+    /// The node gets a runtime of its own, and you can call it from any other. Tasks that `start`
+    /// itself spawns run there too, so spawn yours outside of it.
+    ///
     /// # Errors
     /// If the settings are wrong, before any data is changed, and if `start` fails.
     pub async fn start<N: AsRef<Node>, F: Future<Output = Result<N, StartError>>>(
@@ -134,17 +142,18 @@ impl Operator {
         settings: Settings,
         start: impl FnOnce(NodeBuilder) -> F,
     ) -> Result<Running<N>, Error> {
-        let given = settings.parsed().map_err(Error)?;
-        let launch = Launch::new(self.program, &given.flags, &given.switches);
-        let launch = launch.map_err(|wrong| Error(wrong.into()))?;
+        let flags = settings.parsed().map_err(Error)?;
+        let launch = Launch::new(self.program, &flags).map_err(|wrong| Error(wrong.into()))?;
+        let threads =
+            NodeThreads::take().context("failed to start the node's threads").map_err(Error)?;
 
         let starting = launch.start(|builder| async move {
             let own = start(builder).await?;
             let node = own.as_ref().clone();
             Ok(Started { inspector: self.inspector(node.clone()), node, own })
         });
-        let (life, node) = Box::pin(starting).await.map_err(Error)?;
-        Ok(Running { node, life: Arc::new(life) })
+        let (launched, node) = threads.adopt(starting).await.map_err(Error)?;
+        Ok(Running::new(node, launched, flags.node.stop_wait(), threads))
     }
 
     /// Works like [`Parser::parse`], with two additions. Each setting can also be a variable,
@@ -152,10 +161,10 @@ impl Operator {
     /// the [`Settings`], so that an operator can copy the whole line of a node.
     #[must_use]
     pub fn parse<T: Parser>(&self) -> T {
-        let settings = all_flags();
-        warn_of_typos(self.program.name, &settings);
+        let settings = flags_of::<ClusterFlags>();
+        warn_of_typos(self.program.name, self.program.name, &settings);
         let sources = Sources {
-            program: Some(self.program.name),
+            prefix: Some(self.program.name),
             settings: &settings,
             defaults: &Defaults::new(),
         };
@@ -225,7 +234,7 @@ impl Operator {
 
 /// Finds the application's command that has the settings.
 fn find_serve(command: &Command) -> Option<&Command> {
-    if command.get_arguments().any(is_setting) {
+    if command.get_arguments().any(is_ours) {
         return Some(command);
     }
     command.get_subcommands().find_map(find_serve)
@@ -236,8 +245,7 @@ fn complete(command: Command, serve: &Command, sources: &Sources<'_>, above: &[A
     let globals = above.iter().chain(command.get_arguments()).filter(|it| it.is_global_set());
     let globals = Vec::from_iter(globals.cloned());
     let has_ours = WITH_SETTINGS.iter().all(|name| command.find_subcommand(name).is_some());
-    let command =
-        command.mut_args(|flag| if is_setting(&flag) { sources.add_to(flag) } else { flag });
+    let command = command.mut_args(|flag| if is_ours(&flag) { sources.add_to(flag) } else { flag });
 
     command.mut_subcommands(|mut below| {
         if !has_ours || !Choice::has_subcommand(below.get_name()) {

@@ -11,9 +11,8 @@ use telegraph_proto::admin::{Check, KeyFlags, ManagerStatus};
 use crate::admin::observations;
 use crate::backup::request::noted_backup;
 use crate::backup::scheduler::BackupPlan;
-use crate::embedded::hooks::HOOKS;
-use crate::life::Life;
 use crate::life::service::Served;
+use crate::life::{Life, act};
 use crate::program::Program;
 
 /// Time in which a quorum should answer, also across an election.
@@ -51,7 +50,7 @@ impl Replica {
         backups: BackupPlan,
         key_flags: Option<KeyFlags>,
     ) -> Arc<Replica> {
-        let life = Life::new(node, program, &HOOKS, config, backups, QUORUM_TIMEOUT);
+        let life = Life::new(node, program, act::log, config, backups, QUORUM_TIMEOUT);
         Arc::new(Replica { life, key_flags })
     }
 
@@ -81,7 +80,13 @@ impl Replica {
 
     /// Fails with the reasons unless the node passes its checks.
     pub fn readiness(&self) -> Result<(), String> {
-        readiness(&self.checks())
+        let unmet = self.checks().into_iter().filter(|check| !check.is_met);
+        let unmet = Vec::from_iter(unmet.map(|check| format!("{}: {}", check.name, check.detail)));
+        if unmet.is_empty() {
+            Ok(())
+        } else {
+            Err(format!("the node is not ready ({})", unmet.join("; ")))
+        }
     }
 
     /// Returns the limits of idempotency keys that are in force, unless they are the defaults.
@@ -101,16 +106,5 @@ impl Replica {
             in_force.map_or("the defaults".into(), in_words)
         );
         Some(Check { name: "keys".into(), is_met: false, detail })
-    }
-}
-
-/// Fails with the checks that are not met.
-pub(crate) fn readiness(checks: &[Check]) -> Result<(), String> {
-    let unmet = checks.iter().filter(|check| !check.is_met);
-    let unmet = Vec::from_iter(unmet.map(|check| format!("{}: {}", check.name, check.detail)));
-    if unmet.is_empty() {
-        Ok(())
-    } else {
-        Err(format!("the node is not ready ({})", unmet.join("; ")))
     }
 }

@@ -5,13 +5,10 @@ use std::ffi::OsStr;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgGroup, ArgMatches, Args, Command, FromArgMatches, Id};
 
-use crate::embedded::error::WrongSettings;
 use crate::embedded::flags::ClusterFlags;
-use crate::embedded::particulars::NodeArgs;
-use crate::embedded::sources::{Defaults, Sources, check, setting_named};
-
-/// Beginning of the ids of these flags, which no field of an application has.
-const ID_PREFIX: &str = "raft-core:";
+use crate::exit::WrongSettings;
+use crate::sources::file::{Defaults, check, setting_named};
+use crate::sources::{Sources, beside};
 
 /// Id of the group of these flags, by which clap fills an `Option<Settings>`.
 const GROUP: &str = "raft-core";
@@ -20,7 +17,7 @@ const GROUP: &str = "raft-core";
 /// your clap arguments, or build them in code:
 ///
 /// ```
-/// # use raft_core_ops as raft_core_host;
+/// # mod raft_core_host { pub use raft_core_ops as embedded; }
 /// let settings = raft_core_host::embedded::Settings::default()
 ///     .set("data-dir", "/var/lib/ledger/raft")
 ///     .set("bootstrap-expect", "3")
@@ -47,29 +44,27 @@ impl Settings {
 
     /// Makes these settings the defaults of a command's flags.
     pub(super) fn as_defaults_of(&self, command: Command) -> Result<Command, WrongSettings> {
-        let settings = all_flags();
-        for (long, values) in &self.given {
-            let flag = setting_named(&settings, long).map_err(WrongSettings)?;
-            let checked = values.iter().try_for_each(|value| check(flag, value));
-            checked.map_err(|why| WrongSettings(format!("`{long}`: {why}")))?;
+        let settings = beside::flags_of::<ClusterFlags>();
+        let defaults = &self.checked()?;
+        Ok(Sources { prefix: None, settings: &settings, defaults }.add_to_all(command))
+    }
+
+    pub(super) fn parsed(&self) -> anyhow::Result<ClusterFlags> {
+        Ok(beside::from_values(&self.checked()?)?)
+    }
+
+    /// Returns the values under the names of their flags.
+    fn checked(&self) -> Result<Defaults, WrongSettings> {
+        let settings = beside::flags_of::<ClusterFlags>();
+        let mut checked = Defaults::new();
+        for (name, values) in &self.given {
+            let flag = setting_named(&settings, name).map_err(WrongSettings)?;
+            let all_fit = values.iter().try_for_each(|value| check(flag, value));
+            all_fit.map_err(|why| WrongSettings(format!("`{name}`: {why}")))?;
+            checked.insert(flag.get_long().unwrap_or_default().into(), values.clone());
         }
-        Ok(Sources { program: None, settings: &settings, defaults: &self.given }
-            .add_to_all(command))
+        Ok(checked)
     }
-
-    pub(super) fn parsed(&self) -> anyhow::Result<NodeArgs<ClusterFlags>> {
-        let command = self.as_defaults_of(Command::new("").args(all_flags()))?;
-        Ok(NodeArgs::from_arg_matches(&command.try_get_matches_from([""])?)?)
-    }
-}
-
-pub(super) fn all_flags() -> Vec<Arg> {
-    NodeArgs::<ClusterFlags>::augment_args(Command::new("")).get_arguments().cloned().collect()
-}
-
-/// Returns whether a flag of the application's command has come from [`Settings`].
-pub(super) fn is_setting(flag: &Arg) -> bool {
-    flag.get_id().as_str().starts_with(ID_PREFIX)
 }
 
 impl Args for Settings {
@@ -78,12 +73,9 @@ impl Args for Settings {
     }
 
     fn augment_args(command: Command) -> Command {
-        command.group(ArgGroup::new(GROUP).multiple(true)).args(all_flags().into_iter().map(
-            |flag| {
-                let id = format!("{ID_PREFIX}{}", flag.get_long().unwrap_or_default());
-                flag.id(id).group(GROUP)
-            },
-        ))
+        let join = |flag: Arg| if beside::is_ours(&flag) { flag.group(GROUP) } else { flag };
+        beside::add::<ClusterFlags>(command.group(ArgGroup::new(GROUP).multiple(true)))
+            .mut_args(join)
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -99,14 +91,9 @@ impl FromArgMatches for Settings {
     }
 
     fn update_from_arg_matches(&mut self, all: &ArgMatches) -> Result<(), clap::Error> {
-        for id in all.ids().map(Id::as_str) {
-            if let Some(long) = id.strip_prefix(ID_PREFIX)
-                && all.value_source(id) != Some(ValueSource::DefaultValue)
-                && let Some(values) = all.get_raw(id)
-            {
-                self.given.insert(long.into(), values.map(Into::into).collect());
-            }
-        }
+        let given =
+            beside::values_in(all).filter(|(source, ..)| *source != ValueSource::DefaultValue);
+        self.given.extend(given.map(|(_, long, values)| (long, values)));
         Ok(())
     }
 }

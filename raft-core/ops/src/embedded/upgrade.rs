@@ -7,41 +7,40 @@ use telegraph_proto::admin::upgrade_service_client::UpgradeServiceClient;
 
 use crate::cli::confirmation::Confirmation;
 use crate::cli::output::result;
-use crate::commands::particulars::Target as _;
+use crate::commands::target::Target;
 use crate::embedded::admin::SORT_TIMEOUT;
-use crate::embedded::particulars::TargetArgs;
 use crate::program::Program;
 
 #[derive(Subcommand)]
 pub enum UpgradeCommand {
     /// Let idempotency keys outlast outages, and refuse other requests under them. A leader of this
     /// release does that by itself.
-    Finish(TargetArgs),
+    Finish(Target),
     /// Switch the tables to strict mode, in which keys sort by their `Ord`. All nodes must run.
     /// Nothing changes if the rows do not suit it. The leader tries that once for each build.
     Strict {
         #[command(flatten)]
         confirmation: Confirmation,
         #[command(flatten)]
-        target: TargetArgs,
+        target: Target,
     },
 }
 
 impl UpgradeCommand {
     pub(super) async fn run(self, program: Program) -> anyhow::Result<()> {
         let (Self::Finish(target) | Self::Strict { target, .. }) = &self;
-        let node = target.node(program, SORT_TIMEOUT)?;
+        let node = target.node(program, SORT_TIMEOUT);
         let request = FinishUpgradeRequest {};
         if let Self::Strict { confirmation, .. } = &self {
             confirmation.ask("Writes wait while the tables are sorted. This cannot be undone.")?;
             node.call(async |to| UpgradeServiceClient::new(to).enable_strict_mode(request).await)
                 .await?;
             let done = "The tables are in strict mode.";
-            result(target.wants_json(), &json!({ "strict": true }), done);
+            result(target.json, &json!({ "strict": true }), done);
         } else {
             node.call(async |to| UpgradeServiceClient::new(to).finish_upgrade(request).await)
                 .await?;
-            result(target.wants_json(), &json!({ "finished": true }), "The upgrade is finished.");
+            result(target.json, &json!({ "finished": true }), "The upgrade is finished.");
         }
         Ok(())
     }

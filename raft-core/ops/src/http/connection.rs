@@ -172,7 +172,7 @@ impl ActiveRequest {
     }
 
     /// Records that a chunk of the response waits to be sent, until the guard is dropped.
-    pub fn track_chunk(&self) -> UnsentChunk {
+    pub(crate) fn track_chunk(&self) -> UnsentChunk {
         // The connection asks for a chunk when the caller has read earlier ones.
         self.unread().iter().for_each(Slot::moved);
         self.connection.track_chunk()

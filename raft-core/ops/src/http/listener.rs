@@ -142,7 +142,7 @@ impl Listener {
     }
 
     /// Replaces the certificate for new connections.
-    pub fn replace_certificate(&self, tls: ServerConfig) {
+    pub(crate) fn replace_certificate(&self, tls: ServerConfig) {
         self.tls.send_replace(Some(Arc::new(tls).into()));
     }
 

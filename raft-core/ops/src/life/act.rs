@@ -1,5 +1,6 @@
 //! The acts of an operator. Each is recorded before it begins, and again with its outcome.
 
+use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
 use raft_core_base::disk::{Disk as _, RealDisk};
@@ -9,6 +10,9 @@ use tokio::task::spawn_blocking;
 use tonic::{Code, Response, Status};
 
 use crate::life::system;
+
+/// Target of a service's lines about the acts of its operator.
+pub const ADMIN_TARGET: &str = "raft_core_host::admin";
 
 /// The outcome in the first line of an act.
 pub const BEGUN: &str = "begun";
@@ -36,6 +40,19 @@ impl Act {
         let login_uid = pid.and_then(system::login_uid);
         Act { id, act, subject, reason: String::new(), uid, login_uid }
     }
+}
+
+/// The [`Record`] of a service without an audit log. It never fails, so that a repair does not
+/// depend on the log.
+pub(crate) fn log(act: &Act, _: &Path, outcome: &str) -> Result<(), Status> {
+    let Act { id, act: command, subject, uid, login_uid: login, .. } = act;
+    let text =
+        if outcome == BEGUN { "an operator requests a change" } else { "the request has ended" };
+    // An application's subscriber may panic when the reader of its log has gone.
+    let _ = catch_unwind(|| {
+        tracing::info!(target: ADMIN_TARGET, command, subject, id, uid, login, outcome, "{text}");
+    });
+    Ok(())
 }
 
 /// An act at a running node, with the means to record it.

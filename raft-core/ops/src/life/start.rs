@@ -20,7 +20,7 @@ use tonic::transport::Server;
 
 use crate::admin::query::NotServing;
 use crate::admin::socket::{self, SOCKET};
-use crate::life::{Hooks, Life};
+use crate::life::Life;
 use crate::program::Program;
 
 /// A start that has not finished. Dropping it gives the directory up.
@@ -38,7 +38,7 @@ pub struct Starting {
 
 impl Starting {
     /// Fails with [`StartError::Locked`] if another node is starting in the directory.
-    pub async fn begin(program: Program, hooks: &Hooks, config: &Config) -> anyhow::Result<Self> {
+    pub async fn begin(program: Program, config: &Config) -> anyhow::Result<Self> {
         let data_dir = config.data_dir.clone();
         // The node reports wrong settings, and a directory that cannot be made.
         if config.validate().is_ok() {
@@ -53,8 +53,7 @@ impl Starting {
             return Err(StartError::Locked { path: data_dir }.into());
         }
         if rejoin::is_interrupted(&data_dir) {
-            let (set_aside, data_dir) = (hooks.set_aside, data_dir.clone());
-            spawn_blocking(move || set_aside(&data_dir)).await??;
+            set_aside(program, data_dir.clone()).await?;
         }
 
         // Sockets are made only under the claim, so none has appeared since the look.
@@ -82,6 +81,19 @@ impl Starting {
         life.serve(listener, services);
         Ok(())
     }
+}
+
+/// Moves the files of a stopped node that was replaced out of the way.
+pub(crate) async fn set_aside(program: Program, data_dir: PathBuf) -> anyhow::Result<()> {
+    let kept =
+        spawn_blocking(move || rejoin::set_aside(&data_dir, program.machine_files)).await??;
+    tracing::warn!(
+        kept = %kept.display(),
+        "this {} was replaced by another of its name, and joins again without its old data. No \
+         action is needed, and the directory in the field `kept` can be deleted",
+        program.noun
+    );
+    Ok(())
 }
 
 impl Drop for Starting {

@@ -13,7 +13,6 @@ use std::process::ExitCode;
 use clap::Parser;
 use raft_core_host::embedded::{Error, Operator, OperatorCommand, Settings};
 use tokio::net::TcpListener;
-use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
 type Store = raft_core_sqlite::Store<machine::Ledger>;
@@ -51,11 +50,7 @@ async fn run() -> anyhow::Result<ExitCode> {
         Command::Export { db, plain } => drop(Store::export(db, plain)?),
         Command::Serve { db, http, cluster } => {
             let listener = TcpListener::bind(http).await?;
-
-            // The node gets a runtime of its own, so that no heartbeat waits behind our requests.
-            let start = async move { operator.start(cluster, |it| Store::start(it, db)).await };
-            let node_threads = Box::leak(Box::new(Runtime::new()?));
-            let running = node_threads.spawn(start).await??;
+            let running = operator.start(cluster, |it| Store::start(it, db)).await?;
 
             let mut terminate = signal(SignalKind::terminate())?;
             axum::serve(listener, web::routes(running.clone()))

@@ -1,7 +1,7 @@
 //! The names in a bucket, or in a directory of encrypted backups; also a bundle, or a moment.
 
 pub(crate) fn run(bytes: &[u8]) -> bool {
-    str::from_utf8(bytes).is_ok_and(raft_core_ops::backup::fuzzing::listing)
+    str::from_utf8(bytes).is_ok_and(raft_core_ops::internal::backup::fuzzing::listing)
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {

@@ -1,6 +1,6 @@
 //! The shared credentials file of AWS, or a file with keys of age.
 
-use raft_core_ops::backup::fuzzing;
+use raft_core_ops::internal::backup::fuzzing;
 
 /// A key from `age-keygen`, which only tests use.
 const PRIVATE: &str = "AGE-SECRET-KEY-18VC77GG9KHJK62960W828FKUWNA4T5W4NUC7GW9PRE0SYTXJP7WSMLWV3T";

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use raft_core_host::fuzzing;
+use raft_core_host::internal::fuzzing;
 use raft_core_wire::codec;
 
 use crate::input::{Input, seed};

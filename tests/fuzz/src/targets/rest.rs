@@ -21,7 +21,7 @@ static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
 pub(crate) fn request_run(bytes: &[u8]) -> bool {
     let input = Input::read(bytes);
     let (head, body) = (input.part(0), input.part(1));
-    RUNTIME.block_on(telegraph_service::fuzzing::request(input.kind % 10, &head, &body))
+    RUNTIME.block_on(telegraph_service::internal::fuzzing::request(input.kind % 10, &head, &body))
 }
 
 pub(crate) fn request_seeds() -> Vec<Vec<u8>> {

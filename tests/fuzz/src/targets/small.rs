@@ -15,7 +15,7 @@ pub(crate) fn udp_seeds() -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn certificate_run(bytes: &[u8]) -> bool {
-    telegraph_service::fuzzing::certificate(bytes)
+    telegraph_service::internal::fuzzing::certificate(bytes)
 }
 
 /// Returns the outline of a certificate with a host name, an address and a name of another kind.

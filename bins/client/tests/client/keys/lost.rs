@@ -8,9 +8,9 @@ use peer_messaging::message::TAKEN_BY_OLD_KEY;
 use telegraph_proto::admin::InviteRequest;
 use telegraph_sdk::Client;
 use telegraph_sdk::client::invitation::ClusterLink;
-use telegraph_service::exposure::Exposure;
+use telegraph_service::Manager;
+use telegraph_service::internal::admin;
 use telegraph_service::testing::{Plan, renew_roster};
-use telegraph_service::{Manager, admin};
 
 use crate::harness::{PASSWORD, Site, TIMEOUT, name, password};
 use crate::keys::{SECOND, arrives, change, deliver, enrol, enter, follows, signed, texts, until};
@@ -19,11 +19,12 @@ use crate::program::{Person, json, person};
 #[tokio::test(flavor = "multi_thread")]
 async fn one_published_manager_of_three_confirms_keys_and_shuts_the_laptop_out() {
     let mut plan = Plan::new(3, Ipv4Addr::LOCALHOST, tempfile::tempdir().unwrap()).unwrap();
-    let (site, mut exposure, mut managers) = (Site::new(), Exposure::default(), Vec::new());
-    exposure.client_addresses = vec![plan.configs[0].rest_listen.to_string()];
+    let (site, mut managers) = (Site::new(), Vec::new());
+    let published = vec![plan.configs[0].rest_listen.to_string()];
     for config in &mut plan.configs {
         config.lease = Duration::from_secs(3);
-        managers.push(Manager::bind_with(config.clone(), exposure.clone()).await.unwrap());
+        config.client_addresses.clone_from(&published);
+        managers.push(Manager::bind(config.clone()).await.unwrap());
     }
     renew_roster(&managers[1], &plan.authority).await.unwrap();
     let mut operator = admin::connect(&plan.data_dir(2)).await.unwrap();
@@ -40,7 +41,7 @@ async fn one_published_manager_of_three_confirms_keys_and_shuts_the_laptop_out()
     enter(&bob, "bob", PASSWORD).await;
     deliver(&bob, "alice", "hello").await;
     until("confirmation", async || bob.check_keys().await.unwrap().confirmed == 2).await;
-    assert_eq!(bob.managers().addresses(), exposure.client_addresses);
+    assert_eq!(bob.managers().addresses(), published);
 
     // Nobody calls bob, so only his heartbeats tell him.
     let lost = laptop.messenger().await.unwrap();
@@ -104,7 +105,7 @@ async fn the_printed_command_names_all_managers_but_no_more_than_there_are_voter
     let plan = Plan::new(3, Ipv4Addr::LOCALHOST, tempfile::tempdir().unwrap()).unwrap();
     let (site, mut managers) = (Site::new(), Vec::new());
     for config in &plan.configs {
-        managers.push(Manager::bind_with(config.clone(), Exposure::default()).await.unwrap());
+        managers.push(Manager::bind(config.clone()).await.unwrap());
     }
     renew_roster(&managers[0], &plan.authority).await.unwrap();
     let printed = |who: &str, given: &str| {

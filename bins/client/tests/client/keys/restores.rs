@@ -121,7 +121,8 @@ async fn a_key_that_is_older_than_a_restore_counts_as_shared_and_a_younger_one_d
 async fn a_lost_account_is_registered_again_under_the_rules_for_any_other() {
     let (mut site, mut manager) = Site::running().await;
     let (alice, dave) = (site.online("alice").await, registered(&site, "dave"));
-    let mut operator = telegraph_service::admin::connect(&site.data_dir(1)).await.unwrap();
+    let mut operator =
+        telegraph_service::internal::admin::connect(&site.data_dir(1)).await.unwrap();
     let request = ChangeAccountRequest {
         account: "dave".into(),
         action: Action::Disable.into(),
@@ -212,7 +213,8 @@ async fn of_lost_logins_the_newest_wins_and_none_undoes_an_operators_revocation(
     newer.peers().await.unwrap();
     assert_eq!(older.peers().await.unwrap_err().exit_code(), 6);
 
-    let mut operator = telegraph_service::admin::connect(&site.data_dir(1)).await.unwrap();
+    let mut operator =
+        telegraph_service::internal::admin::connect(&site.data_dir(1)).await.unwrap();
     let (account, action) = ("bob".into(), Action::EndSessions.into());
     operator
         .change_account(ChangeAccountRequest { account, action, reason: String::new() })

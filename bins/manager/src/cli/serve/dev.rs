@@ -7,13 +7,13 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use raft_core_ops::internal::exit::WrongSettings;
 use telegraph_service::certs::{self, Authority, CertificateError, Files};
-use telegraph_service::relays::create_key_if_missing;
-use telegraph_service::{ConfigError, Manager, RegistrationPolicy};
+use telegraph_service::internal::operator::relay_key;
+use telegraph_service::{Manager, RegistrationPolicy};
 
 use crate::print;
 use crate::settings::Settings;
-use crate::settings::file::SettingsError;
 use crate::settings::flags::DiscoveryListen;
 use crate::settings::members::MemberFlag;
 use crate::settings::relays::KEY_FILE;
@@ -34,28 +34,29 @@ pub(crate) struct Development {
 
 impl Development {
     /// Creates the directory and the certificates, or uses those that exist.
-    pub(crate) fn prepare(settings: &Settings) -> Result<Self, SettingsError> {
-        let (directory, is_temporary) = match &settings.data_dir {
+    pub(crate) fn prepare(settings: &Settings) -> Result<Self, WrongSettings> {
+        let (directory, is_temporary) = match &settings.node.data.data_dir {
             Some(directory) => (directory.clone(), false),
             None => (create_temporary_directory()?, true),
         };
         let certificates = directory.join("certs");
         if directory.join("identity").exists() && !certificates.exists() {
-            let why = "belongs to a manager that was started without --dev: choose another \
-                 directory, or leave out --dev"
-                .into();
-            return Err(ConfigError { field: "data_dir", why }.into());
+            return Err(WrongSettings::new(
+                "--data-dir belongs to a manager that was started without --dev: choose another \
+                 directory, or leave out --dev",
+            ));
         }
         let files = Files::of(&certificates);
         match files.initialise(&[]) {
             Err(CertificateError::Exists(_)) => {}
-            made => made?,
+            made => made.map_err(WrongSettings::new)?,
         }
         if !settings.relays.is_empty() {
             let key = certificates.join(KEY_FILE);
-            create_key_if_missing(&key).map_err(|source| read_error(&key, source))?;
+            relay_key::create_if_missing(&key).map_err(|source| read_error(&key, source))?;
         }
-        let fingerprint = certs::fingerprint(&files.read()?.ca_pem)?;
+        let fingerprint = files.read().and_then(|tls| certs::fingerprint(&tls.ca_pem));
+        let fingerprint = fingerprint.map_err(WrongSettings::new)?;
         let loopback = SocketAddr::from((Ipv4Addr::LOCALHOST, 8000));
         let rest_listen = with_known_port(settings.rest_listen.unwrap_or(loopback));
         let rest_listen = rest_listen.map_err(|source| read_error(&directory, source))?;
@@ -63,8 +64,8 @@ impl Development {
         Ok(Self { directory, is_temporary, files, authority, fingerprint, rest_listen })
     }
 
-    /// Returns the given settings, completed with those of a development manager.
-    pub(crate) fn settings(&self, given: Settings) -> Settings {
+    /// Completes the given settings with those of a development manager.
+    pub(crate) fn complete(&self, settings: &mut Settings) {
         // Two development clusters must not trust each other's statements. The cluster id is
         // derived only from the address of the single member, so the address contains the
         // authority's fingerprint.
@@ -76,31 +77,28 @@ impl Development {
             service_address,
             ..raft_core::membership::Member::default()
         };
-        let own = Settings {
-            data_dir: Some(self.directory.clone()),
-            raft_listen: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))),
-            discovery_listen: Some(DiscoveryListen(None)),
-            registration: Some(RegistrationPolicy::Open),
-            ..Settings::default()
-        };
+
         // Members and certificates of a real cluster may be named in the environment.
-        Settings {
-            name: None,
-            bootstrap_expect: None,
-            advertise: None,
-            discovery_dns: None,
-            discovery_hosts: Vec::new(),
-            discovery_scan: None,
-            dead_after: None,
-            join_cluster: None,
-            node_id: Some(1),
-            members: vec![MemberFlag(member)],
-            rest_listen: Some(self.rest_listen),
-            ca: Some(self.files.ca.clone()),
-            cert: Some(self.files.cert.clone()),
-            key: Some(self.files.key.clone()),
-            ..given.or(own)
-        }
+        let node = &mut settings.node;
+        node.name = None;
+        node.bootstrap_expect = None;
+        node.advertise = None;
+        node.discovery_dns = None;
+        node.discovery_hosts.clear();
+        node.discovery_scan = None;
+        node.dead_after = None;
+        node.ca = Some(self.files.ca.clone());
+        node.cert = Some(self.files.cert.clone());
+        node.key = Some(self.files.key.clone());
+        settings.join_cluster = None;
+        settings.node_id = Some(1);
+        settings.members = vec![MemberFlag(member)];
+
+        node.data.data_dir = Some(self.directory.clone());
+        node.raft_listen.get_or_insert(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
+        settings.rest_listen = Some(self.rest_listen);
+        settings.discovery_listen.get_or_insert(DiscoveryListen(None));
+        settings.registration.get_or_insert(RegistrationPolicy::Open);
     }
 
     /// Prints the manager's address, and the next commands to type.
@@ -150,7 +148,7 @@ pub(super) async fn sign_roster(
     std::future::pending().await
 }
 
-fn create_temporary_directory() -> Result<PathBuf, SettingsError> {
+fn create_temporary_directory() -> Result<PathBuf, WrongSettings> {
     let mut name = [0; 8];
     let base = std::env::temp_dir();
     getrandom::fill(&mut name)
@@ -168,6 +166,6 @@ fn with_known_port(address: SocketAddr) -> std::io::Result<SocketAddr> {
     if address.port() != 0 { Ok(address) } else { TcpListener::bind(address)?.local_addr() }
 }
 
-fn read_error(path: &Path, source: std::io::Error) -> SettingsError {
-    SettingsError::Read { path: path.into(), source }
+fn read_error(path: &Path, source: std::io::Error) -> WrongSettings {
+    WrongSettings(format!("{}: {source}", path.display()))
 }

@@ -8,16 +8,16 @@ use anyhow::Context as _;
 use axum::Router;
 use axum::routing::get;
 use maud::{Markup, html};
+use raft_core_ops::internal::commands::status::row;
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member, Timing};
 use telegraph_proto::diagnosis::with_causes;
-use telegraph_service::admin::name;
-use telegraph_service::operator::overview;
-use telegraph_service::troubleshooting::{STARTING, WAS_REMOVED};
+use telegraph_service::internal::admin::name;
+use telegraph_service::internal::operator::overview;
+use telegraph_service::internal::troubleshooting::{STARTING, WAS_REMOVED};
 use telegraph_web::{Document, Server, Site};
 use tokio::sync::watch;
 use tokio_stream::wrappers::WatchStream;
 
-use crate::cli::status::table;
 use crate::print;
 
 const PAUSE: Duration = Duration::from_secs(2);
@@ -98,7 +98,7 @@ impl History {
             statements.extend(cluster.members.iter().flat_map(|it| describe(cluster, it)));
             self.members.clone_from(&cluster.members);
         }
-        let now = telegraph_service::unix_ms();
+        let now = raft_core_ops::internal::clock::unix_ms();
         statements
             .difference(&self.statements)
             .for_each(|it| self.events.push_front((now, it.clone())));
@@ -198,6 +198,7 @@ fn members(cluster: &ClusterStatus) -> Markup {
         "Address",
         "Round trip",
         "Sync",
+        "Applied",
     ];
     html! {
         p {
@@ -212,7 +213,7 @@ fn members(cluster: &ClusterStatus) -> Markup {
         section #members .table tabindex="0" aria-label="Members" { table {
             thead { tr { @for title in head { th { (title) } } } }
             @for member in &cluster.members {
-                tr { @for cell in table::row(cluster, member) { td { (cell) } } }
+                tr { @for cell in row(cluster, member) { td { (cell) } } }
             }
         } }
     }

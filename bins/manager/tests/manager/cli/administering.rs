@@ -26,12 +26,12 @@ fn config_print_names_each_value_and_its_source() {
         ("bcrypt-cost", json!("5"), "file"),
         ("discovery-hosts", json!("a,b"), "file"),
         ("session-lifetime", json!("30d"), "default"),
-        ("ca", Value::Null, "default"),
+        ("backup-dir", Value::Null, "default"),
     ] {
         assert_eq!(all[key], json!({ "value": value, "source": source }), "{key}");
     }
     assert_eq!(printed.status.code(), Some(2));
-    assert!(text(&printed.stderr).contains("missing: --bootstrap-expect"), "{printed:?}");
+    assert!(text(&printed.stderr).contains("--bootstrap-expect is missing"), "{printed:?}");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 use rustix::process::{Pid, Resource, Rlimit, geteuid, prlimit};
-use telegraph_service::probe::Probe;
+use telegraph_service::internal::probe::Probe;
 use telegraph_test_support::{PATIENCE, wait_until};
 
 use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name};

@@ -1,7 +1,7 @@
 //! Checks of the relays.
 
 use futures_util::future::join_all;
-use raft_core_ops::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
+use raft_core_ops::internal::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 use telegraph_circuit::{Access, Client, Error, Pass, RelayKey};
 use telegraph_proto::account::DeviceId;
 

@@ -13,7 +13,6 @@ use std::process::ExitCode;
 use clap::Parser;
 use raft_core_host::embedded::{Error, Operator, OperatorCommand, Settings};
 use tokio::net::TcpListener;
-use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::store::Store;
@@ -52,11 +51,7 @@ async fn run() -> anyhow::Result<ExitCode> {
         Command::Serve { db, http, cluster } => {
             let listener = TcpListener::bind(http).await?;
             let store = Store::open(&db)?;
-
-            // The node gets a runtime of its own, so that no heartbeat waits behind our requests.
-            let start = async move { operator.start(cluster, |it| it.start_on_disk(store)).await };
-            let node_threads = Box::leak(Box::new(Runtime::new()?));
-            let running = node_threads.spawn(start).await??;
+            let running = operator.start(cluster, |it| it.start_on_disk(store)).await?;
 
             let mut terminate = signal(SignalKind::terminate())?;
             axum::serve(listener, web::routes(App { db, running: running.clone() }))

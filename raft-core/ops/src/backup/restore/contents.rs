@@ -34,7 +34,7 @@ pub(crate) struct Backup {
 
 impl Content {
     /// Describes the backup of any state machine.
-    pub fn of_any_service(mut backup: BackupContents) -> anyhow::Result<Content> {
+    pub(crate) fn of_any_service(mut backup: BackupContents) -> anyhow::Result<Content> {
         let mut commands = 0;
         while backup.next_command()?.is_some() {
             commands += 1;

@@ -9,10 +9,10 @@ use raft_core::internal::join::{Moment, Point};
 use crate::clock::stamp;
 
 /// Id of the group of these flags, and the beginning of their own ids.
-pub const MOMENT: &str = "moment:";
+pub(crate) const MOMENT: &str = "moment:";
 
 /// Id of the flag that can be given beside one of that group.
-pub const PAST: &str = "moment:past";
+pub(crate) const PAST: &str = "moment:past";
 
 #[derive(Clone, Copy, Debug, Args)]
 #[group(skip)]

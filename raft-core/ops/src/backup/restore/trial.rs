@@ -39,7 +39,7 @@ pub async fn run<T, F: Future<Output = Result<T>>>(
     work: impl FnOnce(Trial) -> F,
 ) -> Result<T> {
     // A signal must not leave a copy of the data behind.
-    let mut signals = Signals::listen(|| {})?;
+    let mut signals = Signals::listen()?;
     let scratch = tempfile::Builder::new()
         .permissions(Permissions::from_mode(0o700))
         .tempdir_in(room)

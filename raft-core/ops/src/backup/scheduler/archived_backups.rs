@@ -26,7 +26,9 @@ use crate::backup::scheduler::continuity::own_history;
 use crate::backup::scheduler::findings::{
     Findings, OF_BUCKET, OF_DIRECTORY, Requests, Shared, Tasks,
 };
-use crate::backup::scheduler::plain_backups::{BackupSchedule, Notice, RETRY_PAUSE, begin};
+use crate::backup::scheduler::plain_backups::{
+    BackupSchedule, RETRY_PAUSE, begin, log_failure, log_made,
+};
 use crate::backup::store::directory::is_backup;
 use crate::backup::store::encryption::Recipients;
 use crate::backup::store::{Store, is_url};
@@ -46,8 +48,6 @@ const SPARE_BYTES: u64 = 2 << 30;
 
 /// Inodes that pieces leave: a tenth, but enough for a start, and no more than any node needs.
 const SPARE_INODES: [u64; 2] = [100, 100_000];
-
-pub(super) type Report<'a> = &'a (dyn Fn(Notice<'_>) + Send + Sync);
 
 #[derive(Debug)]
 pub(super) struct Archive {
@@ -88,7 +88,7 @@ impl Archive {
     }
 
     /// Records that backups fail, for this reason.
-    pub(super) fn fail(&self, node: &Node, error: &str, report: Report<'_>) {
+    pub(super) fn fail(&self, node: &Node, error: &str) {
         let task = self.tasks().backups;
         let directory = &self.schedule.directory;
         let said = format!("{task}s fail ({error}); {}", self.describe_newest());
@@ -96,9 +96,13 @@ impl Archive {
             return;
         }
         if self.is_bucket() {
-            report(Notice::UploadFailed { url: directory, error });
+            tracing::error!(
+                url = %directory.display(),
+                error,
+                "uploads of backups fail, and are retried. Check the store and the AWS variables"
+            );
         } else {
-            report(Notice::Failed { directory, error });
+            log_failure(directory, error);
         }
     }
 
@@ -114,7 +118,7 @@ impl Archive {
     }
 
     /// Never returns. It may block, so it needs a thread of its own.
-    pub(super) async fn run(&self, node: &Node, report: Report<'_>) {
+    pub(super) async fn run(&self, node: &Node) {
         let circumstances = || Circumstances {
             period: unix_ms() / self.period_ms(),
             leads: node.status().role == Role::Leader,
@@ -124,11 +128,11 @@ impl Archive {
         loop {
             let before = circumstances();
             let mut requests = self.shared.begin_round();
-            let outcome = self.round(node, report, &mut requests, &mut checked_term).await;
+            let outcome = self.round(node, &mut requests, &mut checked_term).await;
             self.findings().busy_since = None;
             if let Err(error) = &outcome {
                 let error = format!("{error:#}");
-                self.fail(node, &error, report);
+                self.fail(node, &error);
                 self.findings().has_backups = Some(Err(error.clone()));
                 requests.answer(&Err(error));
             } else if !self.is_late() {
@@ -182,7 +186,6 @@ impl Archive {
     async fn round(
         &self,
         node: &Node,
-        report: Report<'_>,
         requests: &mut Requests,
         checked_term: &mut Option<u64>,
     ) -> Result<Duration> {
@@ -245,7 +248,7 @@ impl Archive {
             return Ok(self.retry_pause());
         }
 
-        let file = Box::pin(self.back_up(&store, &inventory, node, report)).await?;
+        let file = Box::pin(self.back_up(&store, &inventory, node)).await?;
         *checked_term = Some(term);
         requests.answer(&Ok(file));
         Ok(Duration::ZERO)
@@ -317,14 +320,8 @@ impl Archive {
         self.schedule.every.mul_f64((1.0 + share) / 4.0)
     }
 
-    async fn back_up(
-        &self,
-        store: &Store,
-        inventory: &Inventory,
-        node: &Node,
-        report: Report<'_>,
-    ) -> Result<PathBuf> {
-        let backup = match begin(node, report).await {
+    async fn back_up(&self, store: &Store, inventory: &Inventory, node: &Node) -> Result<PathBuf> {
+        let backup = match begin(node).await {
             Ok(backup) => backup,
             Err(why) => bail!("no current backup can be made: {why}"),
         };
@@ -362,7 +359,7 @@ impl Archive {
         }
 
         let path = self.schedule.directory.join(file);
-        report(Notice::Made { path: &path, last: name.last });
+        log_made(&path, name.last);
         let mut findings = self.findings();
         findings.stored = Some(name);
         findings.is_chain_broken = false;

@@ -23,10 +23,10 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::backup::layout::history::{Chain, History};
 use crate::backup::layout::names::BackupName;
 use crate::backup::layout::piece_names::PieceName;
-use crate::backup::scheduler::archived_backups::{Archive, Report, TICK, has_cluster};
+use crate::backup::scheduler::archived_backups::{Archive, TICK, has_cluster};
 use crate::backup::scheduler::continuity::own_history;
 use crate::backup::scheduler::findings::Archived;
-use crate::backup::scheduler::plain_backups::Notice;
+use crate::backup::scheduler::plain_backups::log_problem;
 use crate::backup::store::Store;
 
 /// Size of the entries from which a piece is stored at once, whatever the period.
@@ -118,7 +118,7 @@ impl LogArchive {
     }
 
     /// Never returns. It may block, so it needs a thread of its own.
-    pub(super) async fn run(mut self, report: Report<'_>) {
+    pub(super) async fn run(mut self) {
         while !has_cluster(&self.node) {
             sleep(TICK / 4).await;
         }
@@ -129,11 +129,11 @@ impl LogArchive {
             match self.lister.poll().await {
                 Ok(Some(history)) => self.adopt(&history),
                 Ok(None) => {}
-                Err(error) => self.fail(&error, report),
+                Err(error) => self.fail(&error),
             }
 
             if let Err(error) = Box::pin(self.store_if_due()).await {
-                self.fail(&error, report);
+                self.fail(&error);
                 self.store = None;
                 self.pause = (self.pause * 2).max(TICK).min(self.archive.retry_pause());
                 self.due = Instant::now() + self.pause;
@@ -146,12 +146,12 @@ impl LogArchive {
         }
     }
 
-    fn fail(&self, error: &anyhow::Error, report: Report<'_>) {
+    fn fail(&self, error: &anyhow::Error) {
         let task = self.archive.tasks().log;
         let location = self.archive.schedule.directory.display();
         let error = &format!("failed to archive the log in {location}: {error:#}");
         if self.node.task_errors().fail(task, error) {
-            report(Notice::TaskFailed { task, error });
+            log_problem(task, error);
         }
     }
 

@@ -3,7 +3,6 @@
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
@@ -52,46 +51,6 @@ pub struct BackupSchedule {
     pub keep: usize,
 }
 
-/// What the program should log or count.
-#[derive(Debug)]
-pub enum Notice<'a> {
-    Made {
-        path: &'a Path,
-        last: Position,
-    },
-    /// A backup has the last snapshot and the log instead of a fresh image.
-    NoImage {
-        why: &'a str,
-    },
-    /// Reported once, until a backup succeeds.
-    Failed {
-        directory: &'a Path,
-        error: &'a str,
-    },
-    /// The same for a bucket.
-    UploadFailed {
-        url: &'a Path,
-        error: &'a str,
-    },
-    /// The archiving of the log or the retention fails. The text says which, and where.
-    TaskFailed {
-        task: &'static str,
-        error: &'a str,
-    },
-    /// A file with the name of a backup is neither counted nor deleted.
-    Ignored {
-        path: &'a Path,
-        why: &'a str,
-    },
-}
-
-/// The program's part in the backups.
-#[derive(Clone)]
-struct Owner {
-    prefix: String,
-    report: Arc<dyn Fn(Notice<'_>) + Send + Sync>,
-}
-
 /// Findings about the files of the directory, so that each is read or reported only once.
 #[derive(Default)]
 struct Checked {
@@ -104,14 +63,8 @@ struct Checked {
 
 /// Makes backups until it is dropped. A restart does not change when the next one is due.
 /// The names of the files begin with `name`.
-pub(super) async fn run(
-    shared: &Shared,
-    schedule: BackupSchedule,
-    node: Node,
-    name: &str,
-    report: impl Fn(Notice<'_>) + Send + Sync + 'static,
-) {
-    let owner = Owner { prefix: format!("{name}-"), report: Arc::new(report) };
+pub(super) async fn run(shared: &Shared, schedule: BackupSchedule, node: Node, name: &str) {
+    let prefix = format!("{name}-");
     // A node that belongs to no cluster yet has nothing to save.
     while node.status().applied.index == 0 {
         sleep(LISTED_PAUSE).await;
@@ -126,11 +79,11 @@ pub(super) async fn run(
     let mut checked = Checked::default();
     loop {
         let mut requests = shared.begin_round();
-        let outcome = make_if_due(&schedule, &node, &owner, &mut checked, &mut requests).await;
+        let outcome = make_if_due(&schedule, &node, &prefix, &mut checked, &mut requests).await;
         let directory = &schedule.directory;
         let attempt = format!("make a backup in {}", directory.display());
         if let Some(error) = node.task_errors().record(OF_DIRECTORY.backups, &attempt, &outcome) {
-            (owner.report)(Notice::Failed { directory, error });
+            log_failure(directory, error);
         }
         let pause = outcome.unwrap_or_else(|error| {
             requests.answer(&Err(error));
@@ -147,14 +100,14 @@ pub(super) async fn run(
 async fn make_if_due(
     schedule: &BackupSchedule,
     node: &Node,
-    owner: &Owner,
+    prefix: &str,
     checked: &mut Checked,
     requests: &mut Requests,
 ) -> Result<Duration, String> {
     plaintext::check_directory(&schedule.directory).await.map_err(|error| format!("{error:#}"))?;
 
     let (directory, mut known) = (schedule.directory.clone(), std::mem::take(checked));
-    let ours = (node.clone(), owner.clone());
+    let ours = (node.clone(), prefix.to_owned());
     let listing =
         spawn_blocking(move || (backups_in(&directory, &ours.0, &ours.1, &mut known), known));
     let (existing, known) = listing.await.map_err(|error| error.to_string())?;
@@ -170,10 +123,10 @@ async fn make_if_due(
             return Ok(rest);
         }
     }
-    let backup = begin(node, &*owner.report).await?;
+    let backup = begin(node).await?;
     let name = || {
         let time = clock::utc(clock::unix_ms()).format("%Y%m%dT%H%M%S");
-        schedule.directory.join(format!("{}{time}Z{EXTENSION}", owner.prefix))
+        schedule.directory.join(format!("{prefix}{time}Z{EXTENSION}"))
     };
     // A request can come within the second of the last backup.
     if existing.iter().any(|(path, _)| *path == name()) {
@@ -182,7 +135,7 @@ async fn make_if_due(
     let path = name();
     let made = backup.save(&path).await.map_err(|error| error.to_string())?;
     checked.newest = Some(Duration::from_millis(made.time_unix_ms));
-    (owner.report)(Notice::Made { path: &path, last: made.last });
+    log_made(&path, made.last);
 
     let surplus = (existing.len() + 1).saturating_sub(schedule.keep);
     let deleted = existing.iter().take(surplus).try_for_each(|(old, _)| {
@@ -190,17 +143,14 @@ async fn make_if_due(
     });
     let task = OF_DIRECTORY.retention;
     if let Some(error) = node.task_errors().record(task, "delete an old backup", &deleted) {
-        (owner.report)(Notice::TaskFailed { task, error });
+        log_problem(task, error);
     }
     requests.answer(&Ok(path));
     Ok(schedule.every)
 }
 
 /// Begins a scheduled backup. An outdated or fenced replica must not displace good ones.
-pub(super) async fn begin(
-    node: &Node,
-    report: impl Fn(Notice<'_>),
-) -> Result<PendingBackup, String> {
+pub(super) async fn begin(node: &Node) -> Result<PendingBackup, String> {
     if node.internal().is_fenced() {
         return Err(ReadError::Fenced.to_string());
     }
@@ -210,9 +160,30 @@ pub(super) async fn begin(
         return Err(why.to_string());
     }
     if let Some(why) = backup.why_no_image() {
-        report(Notice::NoImage { why });
+        tracing::warn!(
+            why,
+            "this backup has the last snapshot and the log, which a restore applies again"
+        );
     }
     Ok(backup)
+}
+
+pub(super) fn log_made(path: &Path, last: Position) {
+    tracing::info!(path = %path.display(), %last, "made a backup");
+}
+
+pub(super) fn log_failure(directory: &Path, error: &str) {
+    tracing::error!(
+        directory = %directory.display(),
+        error,
+        "failed to make a backup; retrying every minute. If this repeats, check the directory's \
+         permissions and free space"
+    );
+}
+
+/// Logs that the archiving of the log or the retention fails. The error says which, and where.
+pub(super) fn log_problem(task: &str, error: &str) {
+    tracing::error!(task, error, "backups have a problem; see `status`");
 }
 
 /// Returns the backups in a directory with their times, oldest first. Those from the future come
@@ -221,7 +192,7 @@ pub(super) async fn begin(
 fn backups_in(
     directory: &Path,
     node: &Node,
-    owner: &Owner,
+    prefix: &str,
     checked: &mut Checked,
 ) -> io::Result<Vec<(PathBuf, SystemTime)>> {
     RealDisk.create_dir(directory)?;
@@ -231,7 +202,7 @@ fn backups_in(
         let name = entry.file_name();
         let name = name.to_string_lossy();
         let begun = name.rsplit_once('.').filter(|(_, end)| UNFINISHED.contains(end));
-        if !is_backup(&owner.prefix, begun.map_or(&name, |(name, _)| name)) {
+        if !is_backup(prefix, begun.map_or(&name, |(name, _)| name)) {
             continue;
         }
         let (path, metadata) = (entry.path(), entry.metadata()?);
@@ -247,7 +218,12 @@ fn backups_in(
             && let Err(why) = check(&path, &metadata, node)
         {
             if checked.reported.insert(path.clone()) {
-                (owner.report)(Notice::Ignored { path: &path, why: &why });
+                tracing::warn!(
+                    path = %path.display(),
+                    why,
+                    "the backup schedule neither counts nor deletes this file. If it is of another \
+                     cluster, as after a restore, it may be intact; check it with `backups`"
+                );
             }
         } else {
             found.push(file);

@@ -10,8 +10,8 @@ use tokio::time::timeout;
 use crate::backup::layout::listing::{list_authors, until_beyond};
 use crate::backup::layout::names::BackupName;
 use crate::backup::layout::piece_names::{FOLDER, is_surplus};
-use crate::backup::scheduler::archived_backups::{Archive, PROBLEM_PAUSE, Report};
-use crate::backup::scheduler::plain_backups::Notice;
+use crate::backup::scheduler::archived_backups::{Archive, PROBLEM_PAUSE};
+use crate::backup::scheduler::plain_backups::log_problem;
 use crate::backup::store::Store;
 
 /// How far the pieces were deleted since the start.
@@ -22,7 +22,7 @@ struct Swept {
 }
 
 /// Never returns.
-pub(super) async fn run(archive: &Archive, node: &Node, report: Report<'_>) {
+pub(super) async fn run(archive: &Archive, node: &Node) {
     let task = archive.tasks().retention;
     let mut swept = None;
     loop {
@@ -48,7 +48,7 @@ pub(super) async fn run(archive: &Archive, node: &Node, report: Report<'_>) {
             outcome = Ok(());
         }
         if let Some(error) = node.task_errors().record(task, "remove old backups", &outcome) {
-            report(Notice::TaskFailed { task, error: &format!("{error:#}") });
+            log_problem(task, &format!("{error:#}"));
         }
     }
 }

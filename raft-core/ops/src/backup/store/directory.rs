@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use crate::program::Program;
 
 /// Returns the files named `*.backup` or `*.backup.age` below a directory. Blocks.
-pub fn backups_below(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
+pub(crate) fn backups_below(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(files_below(directory)?.into_iter().filter(|it| is_backup(it)).collect())
 }
 

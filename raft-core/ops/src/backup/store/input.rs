@@ -63,7 +63,7 @@ pub(crate) fn is_damage(error: &anyhow::Error) -> bool {
 }
 
 /// Returns a writable directory, also in a container that has no `/tmp`.
-pub fn room_for_copy(original: &Path) -> PathBuf {
+pub(crate) fn room_for_copy(original: &Path) -> PathBuf {
     let candidates = [temp_dir(), original.with_file_name("."), "/dev/shm".into()];
     candidates.into_iter().find(|it| access(it, Access::WRITE_OK).is_ok()).unwrap_or_else(temp_dir)
 }

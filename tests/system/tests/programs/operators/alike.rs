@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::process::Stdio;
 
-use telegraph_test_support::{Child, clean_command, eventually};
+use telegraph_test_support::{Child, clean_command, eventually, shown};
 
 use crate::operators::panicking_log;
-use crate::operators::site::{Kind, with_all};
+use crate::operators::site::{Kind, with_all, with_both};
 
 #[test]
 fn a_starting_node_says_so_and_no_second_process_takes_its_socket() {
@@ -129,5 +129,56 @@ fn without_a_quorum_the_missing_voters_and_the_next_step_are_named() {
             let said = site.ends(&line, code, "Missing voters: n1, n2. Bring them back");
             assert!(said.contains(command) && said.contains("#too-few-managers"), "{said}");
         }
+    });
+}
+
+#[test]
+fn a_value_that_suits_one_program_suits_all() {
+    with_all(|site| {
+        site.ends("certs renew --host a.example,b.example", 0, "new");
+        site.ends("certs init --if-missing", 0, "fingerprint");
+        // Values are checked before the help is printed.
+        site.ends("serve --raft-listen 127.0.0.1 --discovery-scan 127.0.0.0/30 --help", 0, "");
+
+        let _node = site.serve(0, &format!("{} --max-round-trip 5s", site.alone(0, 1)));
+        site.comes_to("health --live", 0, "");
+    });
+}
+
+#[test]
+fn the_file_may_name_the_discovery_hosts_in_the_singular_or_the_plural() {
+    with_both(|site| {
+        for key in ["discovery-host", "discovery-hosts"] {
+            fs::write(site.path("node.toml"), format!("{key} = ['{}']", site.raft[1])).unwrap();
+            let mut doctor =
+                site.command(&format!("doctor {} --config node.toml", site.alone(0, 3)));
+            let said = shown(&doctor.output().unwrap());
+            assert!(said.contains(&site.raft[1]), "{key}: {said}");
+        }
+    });
+}
+
+#[test]
+fn a_mistake_in_the_file_stops_only_the_commands_that_depend_on_it() {
+    with_both(|site| {
+        fs::write(site.path("node.toml"), "name = 'n0'\nbackup-recipient = 'age1'").unwrap();
+        site.ends("status --config node.toml", 69, "Start it");
+        site.ends("backup a.backup --config node.toml", 2, "`backup-recipients`");
+        site.ends("doctor --config node.toml", 2, "`backup-recipients`");
+    });
+}
+
+#[test]
+fn status_shows_the_disk_and_the_certificate_and_can_watch() {
+    with_all(|site| {
+        let _node = site.serve(0, &site.alone(0, 1));
+        site.comes_to("status", 0, " days ");
+        let member = &site.objects("status")[0]["members"][0];
+        assert_eq!(member["applied"], member["status"]["applied_index"], "{member}");
+        assert!(member["status"]["free_bytes"].as_u64() > Some(0), "{member}");
+        assert!(member["status"]["mean_sync_us"].is_u64(), "{member}");
+
+        let watching = site.start(1, site.command("status --watch"));
+        eventually("a second look", || watching.log().matches("CERTIFICATE").nth(1).map(drop));
     });
 }

@@ -282,7 +282,7 @@ fn a_set_back_is_noticed_after_new_writes_have_overtaken_the_archive() {
 
     // These writes repeat the positions of the lost ones, in a later second.
     let node = site.serve(0, &site.alone(0, 1));
-    let now = raft_core_ops::clock::unix_ms;
+    let now = raft_core_ops::internal::clock::unix_ms;
     eventually("the next second", || (now() > end.as_u64().unwrap() + 1000).then_some(()));
     ["bob", "carol", "dave"].iter().for_each(|name| site.write("https", name));
     drop(node);

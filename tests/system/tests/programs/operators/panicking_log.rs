@@ -70,7 +70,7 @@ async fn run_manager(raft: &str, rest: &str) {
     config.discovery_listen = None;
     config.registration = RegistrationPolicy::Open;
     let every = Duration::from_hours(1);
-    config.backups = Some(BackupSchedule { directory: "backups".into(), every, keep: 1 });
+    config.backups.local = Some(BackupSchedule { directory: "backups".into(), every, keep: 1 });
 
     let _manager = Manager::bind(config).await.unwrap();
     pending().await

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use raft_core_ops::clock::unix_ms;
+use raft_core_ops::internal::clock::unix_ms;
 use telegraph_test_support::{Process, eventually};
 
 use crate::operators::archived_log::{serve, write};

@@ -224,7 +224,7 @@ impl Site {
 
     fn client(&self) -> reqwest::Client {
         let ca = fs::read(self.path("certs/ca.pem")).unwrap();
-        let tls = raft_core_ops::certs::tls::client_config(&ca).unwrap();
+        let tls = raft_core_ops::internal::certs::tls::client_config(&ca).unwrap();
         reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy().build().unwrap()
     }
 }
