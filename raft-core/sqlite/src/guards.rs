@@ -15,6 +15,7 @@ use crate::error::{Rejected, failure};
 use crate::inspection::{self, CLOCKS, Traits};
 use crate::machine::Seed;
 use crate::schema::{self, WRITE_GUARD};
+use crate::syntax::Statement;
 
 /// The functions behind the keywords, each with the one that computes it.
 const KEYWORDS: [(&str, &str); 3] =
@@ -178,6 +179,16 @@ impl Guards {
         let is_indexed = watch.asked.iter().any(|it| watch.traits.indexed_clocks.contains(it));
         drop(watch);
         if is_indexed { Err(self.refuse(Rejected::IndexedTime)) } else { Ok(()) }
+    }
+
+    /// Keeps the first statement of a migration that has failed or has broken a rule. A module may
+    /// ignore the error that the latter has caused.
+    pub(crate) fn locate(&self, statement: &Statement<'_>, result: Result<()>) -> Result<()> {
+        let mut watch = self.watch();
+        if result.is_err() || watch.broken.is_some() {
+            watch.place.get_or_insert_with(|| statement.place());
+        }
+        result
     }
 
     pub(crate) fn note(&self, reason: Rejected) {

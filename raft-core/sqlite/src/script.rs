@@ -65,9 +65,8 @@ pub(crate) fn run(db: &Connection, guards: &Guards, sql: &str) -> Result<()> {
     // Children may come before their parents, because the check at the end covers all rows.
     db.execute_batch("PRAGMA defer_foreign_keys = ON")?;
     let mut script = Script { db, guards, has_keys, wants_keys: None, is_in_transaction: false };
-    let result = syntax::statements(sql).try_for_each(|statement| {
-        script.take(statement.sql).inspect_err(|_| guards.watch().place = Some(statement.place()))
-    });
+    let result = syntax::statements(sql)
+        .try_for_each(|statement| guards.locate(&statement, script.take(statement.sql)));
     db.execute_batch(&settings)?;
     db.set_db_config(FOREIGN_KEYS, false)?;
     let result = result.and_then(|()| drop_temporary_objects(db, &temporary));
