@@ -110,6 +110,7 @@ impl<S: Service> Application for Parts<S> {
             Ok(Started::<MakeRouter<'a>> {
                 node: typed.node().clone(),
                 inspector: inspector::<S>(typed.clone()),
+                run_sql: None,
                 own: Box::new(move |gateway| self.router(typed, flags, gateway)),
             })
         })

@@ -25,5 +25,6 @@ pub mod replica;
 pub(crate) mod running;
 #[warn(missing_docs)]
 pub(crate) mod settings;
+pub mod sql;
 mod threads;
 mod upgrade;

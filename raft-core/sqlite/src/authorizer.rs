@@ -19,6 +19,8 @@ pub(crate) enum Author {
     #[default]
     ThisCrate,
     Command,
+    /// A command that carries its SQL.
+    Statements,
     /// A migration that 0.1.4 has logged. What it was denied must stay denied in every replay.
     OldMigration,
     Script,
@@ -29,7 +31,9 @@ pub(crate) fn verdict(author: Author, asked: &AuthContext<'_>) -> Authorization 
     let is_migration = is_script || author == Author::OldMigration;
     let is_allowed = match asked.action {
         _ if author == Author::ThisCrate => true,
-        AuthAction::Select | AuthAction::Recursive | AuthAction::Function { .. } => true,
+        AuthAction::Select | AuthAction::Function { .. } => true,
+        // It is the only kind of statement that may never end.
+        AuthAction::Recursive => author != Author::Statements,
         // Creating any temporary object inserts into the schema of that database.
         AuthAction::Insert { .. } if asked.database_name == Some("temp") && !is_script => false,
         AuthAction::Savepoint { savepoint_name: name, .. }
@@ -77,6 +81,7 @@ pub(crate) fn subject(denied: &AuthContext<'_>) -> String {
         AuthAction::Pragma { pragma_name, .. } => format!("PRAGMA {pragma_name}"),
         AuthAction::Transaction { .. } => "BEGIN, COMMIT or ROLLBACK".into(),
         AuthAction::Attach { .. } | AuthAction::Detach { .. } => "another database".into(),
+        AuthAction::Recursive => "a recursive query".into(),
         AuthAction::Analyze { .. } => "ANALYZE".into(),
         AuthAction::CreateTempTable { table_name: "sqlite_sequence" } => {
             "AUTOINCREMENT in a temporary table".into()

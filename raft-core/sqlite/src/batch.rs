@@ -64,8 +64,9 @@ impl Batch<'_> {
             return Ok(Err(Rejected::NotMigrated));
         }
 
-        let outcome = self.undoable(Author::Command, at, seed, |it| {
-            let reply = it.guards.around(Author::Command, || M::apply(&it.db, command, at))?;
+        let author = self.guards.commands;
+        let outcome = self.undoable(author, at, seed, |it| {
+            let reply = it.guards.around(author, || M::apply(&it.db, command, at))?;
             it.check_command().map(|()| reply)
         })?;
         self.guards.end_command(&self.db)?;

@@ -74,6 +74,17 @@ pub enum Error {
         /// The error's text, if this member still knows it. A later retry gets none.
         text: Option<String>,
     },
+    /// A statement of a [`Database`](crate::Database) has not had the number of rows that it
+    /// [expects](crate::Statement::expect_rows), or has returned no row for a later one. The whole
+    /// transaction has changed nothing.
+    #[error("nothing was changed, because statement {statement} has found {rows} rows")]
+    #[non_exhaustive]
+    UnexpectedRows {
+        /// Index of the statement in its transaction, from 0.
+        statement: usize,
+        /// Number of the rows that it has changed, or has returned if it is a query.
+        rows: u64,
+    },
     /// A migration that the call needs was not applied in time. The call had no effect.
     #[error("{0}")]
     NotMigrated(String),
@@ -95,6 +106,25 @@ pub enum Error {
 }
 
 impl Error {
+    /// Returns SQLite's [extended code](https://sqlite.org/rescode.html), such as
+    /// `ffi::SQLITE_CONSTRAINT_UNIQUE`, if a statement has failed.
+    #[must_use]
+    pub fn sqlite_code(&self) -> Option<i32> {
+        match self {
+            Error::Rejected { reason: Rejected::Sqlite(code), .. } => Some(*code),
+            Error::Rejected { reason: Rejected::RolledBack, .. } => Some(ffi::SQLITE_CONSTRAINT),
+            Error::Sqlite(error) => extended_code(error),
+            _ => None,
+        }
+    }
+
+    /// Returns `true` if a write was applied or may still be, although its call has failed. To
+    /// repeat such a write safely, give it a key.
+    #[must_use]
+    pub fn may_have_happened(&self) -> bool {
+        matches!(self, Error::Command(error) if error.may_have_happened())
+    }
+
     /// Adds the name of the file.
     pub(crate) fn at(self, path: &Path) -> Error {
         match self {

@@ -8,7 +8,7 @@ use rusqlite::limits::Limit;
 use rusqlite::{Connection, OpenFlags};
 
 use crate::error::Error;
-use crate::machine::SqliteMachine;
+use crate::machine::Definition;
 
 /// The first version with `pragma_table_list`.
 const OLDEST_SQLITE: i32 = 3_037_000;
@@ -41,15 +41,15 @@ pub(crate) fn check_temporary_files() -> Result<(), Error> {
     })
 }
 
-/// A database, with the service's way to prepare a connection.
+/// A database, with what the service says about it.
 #[derive(Clone)]
 pub(crate) struct File {
     pub(crate) path: PathBuf,
-    connect: fn(&mut Connection) -> rusqlite::Result<()>,
+    pub(crate) definition: Definition,
 }
 
 impl File {
-    pub(crate) fn new<M: SqliteMachine>(path: &Path) -> Result<File, Error> {
+    pub(crate) fn new(path: &Path, definition: Definition) -> Result<File, Error> {
         if rusqlite::version_number() < OLDEST_SQLITE {
             let found = rusqlite::version();
             let why =
@@ -57,7 +57,7 @@ impl File {
             return Err(Error::File(why));
         }
         // SQLite never takes an absolute path for a URI, or for a database in memory.
-        Ok(File { path: std::path::absolute(path).map_err(Error::io)?, connect: M::connect })
+        Ok(File { path: std::path::absolute(path).map_err(Error::io)?, definition })
     }
 
     pub(crate) fn open(&self) -> rusqlite::Result<Connection> {
@@ -107,7 +107,7 @@ impl File {
         db.set_prepared_statement_cache_capacity(STATEMENTS);
         // The default depends on how SQLite was compiled.
         db.execute_batch("PRAGMA foreign_keys = ON")?;
-        (self.connect)(&mut db)?;
+        (self.definition.connect)(&mut db)?;
 
         // A `connect` from before the replication may have set these, and each could stop the node
         // or damage its file. Raft's log makes each write durable, so checkpoints alone must sync.

@@ -13,6 +13,7 @@ use crate::authorizer::{self, Author};
 use crate::bindings::parameter;
 use crate::error::{Rejected, failure};
 use crate::inspection::{self, CLOCKS, Traits};
+use crate::limits::{self, Changes};
 use crate::machine::Seed;
 use crate::schema::{self, WRITE_GUARD};
 use crate::syntax::Statement;
@@ -54,6 +55,7 @@ pub(crate) struct Watch {
     /// Whether SQLite has ended the transaction of the whole batch.
     pub(crate) is_rolled_back: bool,
     pub(crate) traits: Traits,
+    changes: Changes,
 }
 
 impl Watch {
@@ -69,15 +71,22 @@ impl Watch {
 }
 
 /// Shared by the connection's functions and hooks.
-#[derive(Clone, Default)]
-pub(crate) struct Guards(Arc<Mutex<Watch>>);
+#[derive(Clone)]
+pub(crate) struct Guards {
+    watch: Arc<Mutex<Watch>>,
+    /// The author of the service's commands.
+    pub(crate) commands: Author,
+}
 
 impl Guards {
-    pub(crate) fn install(db: &mut Connection) -> Result<Guards> {
-        let guards = Guards::default();
+    pub(crate) fn install(db: &mut Connection, commands: Author) -> Result<Guards> {
+        let guards = Guards { watch: Arc::default(), commands };
         let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
         guards.replace_clocks(db, flags)?;
         guards.replace_randomness(db, flags)?;
+        if commands == Author::Statements {
+            guards.count_changes(db, flags)?;
+        }
         db.create_scalar_function(WRITE_GUARD, 0, flags, |_| Ok(0))?;
         for name in LOCAL_FUNCTIONS {
             let it = guards.clone();
@@ -117,7 +126,7 @@ impl Guards {
 
     /// Never call SQLite while you hold the result, because its hooks come here too.
     pub(crate) fn watch(&self) -> MutexGuard<'_, Watch> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.watch.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Forgets the last entry, and takes the time and the random values of the next one.
@@ -145,6 +154,10 @@ impl Guards {
     /// Call it whenever the schema may have changed, also by a rollback. Within a transaction, a
     /// savepoint must come first, which makes FTS write what it has in memory.
     pub(crate) fn study(&self, db: &Connection) -> Result<()> {
+        if self.commands == Author::Statements {
+            schema::forget(db)?;
+            limits::watch_tables(db)?;
+        }
         // This also clears SQLite's note that the transaction has changed the schema. With that, a
         // command's `ROLLBACK TO` would abort its open queries.
         schema::forget(db)?;
@@ -198,6 +211,15 @@ impl Guards {
     pub(crate) fn refuse(&self, reason: Rejected) -> rusqlite::Error {
         self.note(reason);
         failure(ffi::SQLITE_ERROR, reason)
+    }
+
+    fn count_changes(&self, db: &Connection, flags: FunctionFlags) -> Result<()> {
+        let it = self.clone();
+        db.create_scalar_function(limits::COUNTER, -1, flags, move |call| {
+            let rows = !call.is_empty() && call.get::<bool>(0)?;
+            let bytes = (1..call.len()).map(|nth| limits::size(call.get_raw(nth))).sum();
+            it.watch().changes.add(rows.into(), bytes).map(|()| 0)
+        })
     }
 
     /// The replacements compute with the built-in functions of a second connection.

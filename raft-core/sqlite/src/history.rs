@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rusqlite::{Connection, Result};
 use sha2::{Digest as _, Sha256};
 
-use crate::machine::SqliteMachine;
+use crate::machine::Definition;
 use crate::schema;
 use crate::state::{self, HASHES};
 
@@ -38,16 +38,16 @@ impl History {
     }
 
     /// Fails with the first migration that this build has in another form.
-    pub(crate) fn check<M: SqliteMachine>(&self) -> Result<(), String> {
-        for (number, sql) in (1..).zip(M::MIGRATIONS) {
+    pub(crate) fn check(&self, build: &Definition) -> Result<(), String> {
+        for (number, sql) in (1..).zip(build.migrations) {
             let own = hash(sql);
             let Some(applied) = self.0.get(&number).filter(|it| **it != own) else { continue };
             let edit = format!("{number}-{}-{}", short(applied), short(&own));
-            if M::EDITED_MIGRATIONS.contains(&edit.as_str()) {
+            if build.edited_migrations.contains(&edit.as_str()) {
                 continue;
             }
 
-            let moved = (1..).zip(M::MIGRATIONS).find(|(_, other)| hash(other) == *applied);
+            let moved = (1..).zip(build.migrations).find(|(_, other)| hash(other) == *applied);
             let advice = match moved {
                 Some((now, _)) => format!(
                     "This build has that one as number {now}. Restore the order, and append new \
@@ -55,7 +55,8 @@ impl History {
                 ),
                 None => format!(
                     "Restore its text, and append the change as a new migration. If the edit is \
-                     intended and need not run here, add \"{edit}\" to EDITED_MIGRATIONS"
+                     intended and need not run here, add \"{edit}\" to `EDITED_MIGRATIONS`, or \
+                     to `Service::edited_migrations`"
                 ),
             };
             return Err(format!(

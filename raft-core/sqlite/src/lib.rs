@@ -15,11 +15,14 @@
 //! `image.rs` writes and loads snapshots. `plain.rs` uses them for import and export, after the
 //! checks of `source.rs`. `node.rs` is the handle of a running member, and `pool.rs` runs its
 //! reads. The thread of `upkeep.rs` keeps the WAL short, for which it holds reads back at `gate.rs`.
+//!
+//! `database.rs` is a ready-made machine on top of all that, and `limits.rs` bounds its commands.
 
 mod authorizer;
 mod batch;
 mod bindings;
 mod checkpoint;
+mod database;
 mod error;
 mod file;
 mod gate;
@@ -27,9 +30,12 @@ mod guards;
 mod history;
 mod image;
 mod inspection;
+mod limits;
 mod machine;
 mod migration;
 mod node;
+#[cfg(feature = "operator")]
+pub mod operator;
 mod orphans;
 mod plain;
 mod pool;
@@ -45,6 +51,10 @@ mod system;
 mod upkeep;
 mod writer;
 
+pub use database::handle::Database;
+pub use database::rows::{FromRow, Outcome, Row};
+pub use database::service::Service;
+pub use database::statement::{Statement, returned, sql};
 pub use error::{Error, Rejected};
 pub use machine::{Input, SqliteMachine};
 pub use node::SqliteNode;

@@ -57,6 +57,33 @@ pub trait SqliteMachine: 'static {
     }
 }
 
+/// What a build says about its database, apart from its commands.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Definition {
+    pub(crate) migrations: &'static [&'static str],
+    pub(crate) edited_migrations: &'static [&'static str],
+    pub(crate) connect: fn(&mut Connection) -> rusqlite::Result<()>,
+    /// Whether the commands carry their SQL, and so are held to the limits of `limits.rs`.
+    pub(crate) is_limited: bool,
+}
+
+impl Definition {
+    pub(crate) fn of<M: SqliteMachine>() -> Definition {
+        const { assert!(!M::MIGRATIONS.is_empty(), "a service needs at least one migration") };
+        Definition {
+            migrations: M::MIGRATIONS,
+            edited_migrations: M::EDITED_MIGRATIONS,
+            connect: M::connect,
+            is_limited: false,
+        }
+    }
+
+    /// Returns the number of the last migration, which is the version of the build.
+    pub(crate) fn version(&self) -> u32 {
+        self.migrations.len() as u32
+    }
+}
+
 pub(crate) type Seed = [u8; 32];
 
 /// What is proposed for a command `C`. Create it with `into`, or with [`seeded`](Input::seeded).

@@ -7,13 +7,14 @@ use crate::authorizer::Author;
 use crate::error::{Rejected, deterministic_code, failure};
 use crate::guards::Guards;
 use crate::machine::Migration;
-use crate::{history, inspection, schema, script, state, syntax};
+use crate::{history, inspection, limits, schema, script, state, syntax};
 
 const COUNT_ORPHANS: &str = "SELECT count(*) FROM pragma_foreign_key_check";
 
 pub(crate) fn run(db: &Connection, guards: &Guards, migration: &Migration) -> Result<()> {
     disconnect_virtual_tables(db)?;
     schema::unlock(db)?;
+    limits::release_tables(db)?;
     script::run(db, guards, &migration.sql)?;
 
     check_schema(db, guards)?;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::ops::Deref;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::error::{Error, Rejected, UNREPLICATED};
-use crate::machine::{Input, SqliteMachine};
+use crate::machine::{Definition, Input, SqliteMachine};
 use crate::pool::Pool;
 use crate::progress::Progress;
 use crate::store::Store;
@@ -31,6 +31,8 @@ pub struct SqliteNode<M> {
     handle: Handle<Store<M>>,
     progress: watch::Receiver<Progress>,
     pool: Arc<Pool>,
+    /// Number of the last migration of this build.
+    version: u32,
 }
 
 impl<M: SqliteMachine> Store<M> {
@@ -42,11 +44,18 @@ impl<M: SqliteMachine> Store<M> {
         builder: NodeBuilder,
         path: impl AsRef<Path>,
     ) -> Result<SqliteNode<M>, StartError> {
-        let path = path.as_ref().to_owned();
+        Store::start_as(Definition::of::<M>(), builder, path.as_ref().to_owned()).await
+    }
+
+    pub(crate) async fn start_as(
+        build: Definition,
+        builder: NodeBuilder,
+        path: PathBuf,
+    ) -> Result<SqliteNode<M>, StartError> {
         let opening = tokio::task::spawn_blocking(move || {
             // On a full disk, this releases the room that SQLite needs to open the file.
             builder.prepare()?;
-            match Store::<M>::open(path) {
+            match Store::<M>::open_as(build, &path) {
                 Ok(store) => Ok((builder, store)),
                 Err(Error::Unreplicated) => Err(StartError::ForeignStore(UNREPLICATED)),
                 Err(error) => Err(MachineError::new(error).into()),
@@ -57,7 +66,7 @@ impl<M: SqliteMachine> Store<M> {
         let progress = store.progress.subscribe();
         let pool = Arc::new(Pool::new(store.file.clone(), Arc::clone(&store.shared.gate)));
         let node = Box::pin(builder.reads_through_node(true).start_on_disk(store)).await?;
-        Ok(SqliteNode { handle: Handle::new(node), progress, pool })
+        Ok(SqliteNode { handle: Handle::new(node), progress, pool, version: build.version() })
     }
 }
 
@@ -115,9 +124,7 @@ impl<M: SqliteMachine> SqliteNode<M> {
         let began = Instant::now();
         let left = || timeout.saturating_sub(began.elapsed());
         let at_least = self.node().wait_for_read(level, timeout).await?;
-        if !self.wait(left(), has_tables::<M>).await {
-            return Err(Error::NotMigrated(self.pending_migration()));
-        }
+        self.wait_for_tables(left()).await?;
 
         let commits = self.progress.borrow().state.commits;
         let answer = self.pool.read(commits, left(), look).await?;
@@ -128,7 +135,7 @@ impl<M: SqliteMachine> SqliteNode<M> {
     /// its migrations. Later ones do not count, or a rolling upgrade could never go on.
     pub fn readiness(&self) -> Result<(), String> {
         let mut reasons = self.node().readiness().reasons();
-        if !has_tables::<M>(&self.progress.borrow()) {
+        if !self.has_tables(&self.progress.borrow()) {
             reasons.push("tables: the service has not had all its migrations".into());
             reasons.extend(self.progress.borrow().obstacle.clone());
         }
@@ -142,6 +149,35 @@ impl<M: SqliteMachine> SqliteNode<M> {
         self.progress.borrow().state.migrated.number
     }
 
+    /// Returns whether this build has migrations that the database has not had.
+    pub(crate) fn is_migrating(&self) -> bool {
+        self.migrations() < self.version
+    }
+
+    pub(crate) async fn wait_for_tables(&self, timeout: Duration) -> Result<(), Error> {
+        self.wait_for_schema(timeout, |it| self.has_tables(it)).await
+    }
+
+    pub(crate) async fn wait_for_all_migrations(&self, timeout: Duration) -> Result<(), Error> {
+        self.wait_for_schema(timeout, |it| it.state.migrated.number >= self.version).await
+    }
+
+    fn has_tables(&self, progress: &Progress) -> bool {
+        let migrated = progress.state.migrated;
+        migrated.has_tables || migrated.number == self.version
+    }
+
+    async fn wait_for_schema(
+        &self,
+        timeout: Duration,
+        holds: impl Fn(&Progress) -> bool,
+    ) -> Result<(), Error> {
+        match self.wait(timeout, holds).await {
+            true => Ok(()),
+            false => Err(Error::NotMigrated(self.pending_migration())),
+        }
+    }
+
     /// What this member has applied precedes the command in the log. Returns the time that is left.
     async fn wait_for_migration(
         &self,
@@ -149,9 +185,7 @@ impl<M: SqliteMachine> SqliteNode<M> {
         timeout: Duration,
     ) -> Result<Duration, Error> {
         let (began, needed) = (Instant::now(), Store::<M>::version_of(input));
-        if !self.wait(timeout, |it| it.state.migrated.number >= needed).await {
-            return Err(Error::NotMigrated(self.pending_migration()));
-        }
+        self.wait_for_schema(timeout, |it| it.state.migrated.number >= needed).await?;
         Ok(timeout.saturating_sub(began.elapsed()))
     }
 
@@ -175,7 +209,7 @@ impl<M: SqliteMachine> SqliteNode<M> {
         })
     }
 
-    async fn explained(
+    pub(crate) async fn explained(
         &self,
         position: Position,
         reply: Result<M::Reply, Rejected>,
@@ -188,11 +222,6 @@ impl<M: SqliteMachine> SqliteNode<M> {
         let text = self.progress.borrow().texts.get(&position).cloned();
         Err(Error::Rejected { reason, text })
     }
-}
-
-fn has_tables<M: SqliteMachine>(progress: &Progress) -> bool {
-    let migrated = progress.state.migrated;
-    migrated.has_tables || migrated.number as usize == M::MIGRATIONS.len()
 }
 
 impl<M> Deref for SqliteNode<M> {
@@ -211,8 +240,12 @@ impl<M> AsRef<Node> for SqliteNode<M> {
 
 impl<M> Clone for SqliteNode<M> {
     fn clone(&self) -> SqliteNode<M> {
-        let SqliteNode { handle, progress, pool } = self;
-        SqliteNode { handle: handle.clone(), progress: progress.clone(), pool: Arc::clone(pool) }
+        SqliteNode {
+            handle: self.handle.clone(),
+            progress: self.progress.clone(),
+            pool: Arc::clone(&self.pool),
+            version: self.version,
+        }
     }
 }
 

@@ -15,7 +15,7 @@ use rusqlite::Connection;
 use crate::error::Error;
 use crate::file::File;
 use crate::history::History;
-use crate::machine::SqliteMachine;
+use crate::machine::{Definition, SqliteMachine};
 use crate::state::{self, Migrated, State};
 use crate::store::Store;
 use crate::{image, source, system};
@@ -28,7 +28,7 @@ struct Source {
     view: Option<Connection>,
     records: Vec<(Vec<u8>, Vec<u8>)>,
     migrated: Migrated,
-    declaration: fn() -> Declaration,
+    declaration: Declaration,
 }
 
 impl<M: SqliteMachine> Store<M> {
@@ -50,10 +50,20 @@ impl<M: SqliteMachine> Store<M> {
         migrations: u32,
         backup: impl AsRef<Path>,
     ) -> Result<BackupSummary, Error> {
-        let (database, backup) = (database.as_ref(), backup.as_ref());
+        Store::<M>::import_as(Definition::of::<M>(), database.as_ref(), migrations, backup.as_ref())
+    }
+
+    pub(crate) fn import_as(
+        build: Definition,
+        database: &Path,
+        migrations: u32,
+        backup: &Path,
+    ) -> Result<BackupSummary, Error> {
         let room =
             system::private_directory_beside(backup).map_err(|it| Error::io(it).at(backup))?;
-        let source = on_large_stack(|| Source::open::<M>(database, migrations, room.path()));
+        let source = on_large_stack(|| {
+            Source::open::<M>(&File::new(database, build)?, migrations, room.path())
+        });
         drop(room);
 
         let source = source.map_err(|error| error.at(database))?;
@@ -63,25 +73,28 @@ impl<M: SqliteMachine> Store<M> {
     /// Copies the database of a member to a new, plain database, and returns the number of its last
     /// migration. The member may be running: the copy shows one position. Blocks.
     pub fn export(database: impl AsRef<Path>, plain: impl AsRef<Path>) -> Result<u32, Error> {
-        let (database, plain) = (database.as_ref(), plain.as_ref());
-        let open = || {
-            let view = File::new::<M>(database)?.view()?;
-            if !state::exists(&view)? {
-                return Err(Error::File("it is not the database of a node".into()));
-            }
-            state::check_format(&view)?;
-            Ok((State::read(&view)?.migrated, view))
-        };
-        let (migrated, view) = open().map_err(|error| error.at(database))?;
-
-        system::open_private(fs::OpenOptions::new().create_new(true), plain)
-            .map_err(|error| Error::io(error).at(plain))?;
-        if let Err(error) = on_large_stack(|| copy(view, &File::new::<M>(plain)?)) {
-            let _ = fs::remove_file(plain);
-            return Err(error.at(plain));
-        }
-        Ok(migrated.number)
+        export(Definition::of::<M>(), database.as_ref(), plain.as_ref())
     }
+}
+
+pub(crate) fn export(build: Definition, database: &Path, plain: &Path) -> Result<u32, Error> {
+    let open = || {
+        let view = File::new(database, build)?.view()?;
+        if !state::exists(&view)? {
+            return Err(Error::File("it is not the database of a node".into()));
+        }
+        state::check_format(&view)?;
+        Ok((State::read(&view)?.migrated, view))
+    };
+    let (migrated, view) = open().map_err(|error| error.at(database))?;
+
+    system::open_private(fs::OpenOptions::new().create_new(true), plain)
+        .map_err(|error| Error::io(error).at(plain))?;
+    if let Err(error) = on_large_stack(|| copy(view, &File::new(plain, build)?)) {
+        let _ = fs::remove_file(plain);
+        return Err(error.at(plain));
+    }
+    Ok(migrated.number)
 }
 
 fn on_large_stack<T: Send>(work: impl FnOnce() -> Result<T, Error> + Send) -> Result<T, Error> {
@@ -104,10 +117,11 @@ fn copy(mut view: Connection, to: &File) -> Result<(), Error> {
 }
 
 impl Source {
-    fn open<M: SqliteMachine>(path: &Path, number: u32, room: &Path) -> Result<Source, Error> {
-        let migrated = Migrated { number, has_tables: number as usize == M::MIGRATIONS.len() };
-        migrated.check(M::MIGRATIONS.len())?;
-        let mut view = source::open(&File::new::<M>(path)?)?;
+    fn open<M: SqliteMachine>(file: &File, number: u32, room: &Path) -> Result<Source, Error> {
+        let build = file.definition;
+        let migrated = Migrated { number, has_tables: number == build.version() };
+        migrated.check(build.version())?;
+        let mut view = source::open(file)?;
 
         // The file of a former member keeps its positions, log time, idempotency keys and hashes.
         let mut records = Vec::new();
@@ -117,18 +131,23 @@ impl Source {
             if had != number {
                 return Err(Error::File(format!("it has had {had} migrations, not {number}")));
             }
-            History::read(&view)?.check::<M>().map_err(Error::File)?;
+            History::read(&view)?.check(&build).map_err(Error::File)?;
             records = state::records(&view)?;
         }
 
-        source::check::<M>(&mut view, migrated, room)?;
-        Ok(Source { view: Some(view), records, migrated, declaration: Store::<M>::declared })
+        source::check(&mut view, build, migrated, room)?;
+        Ok(Source {
+            view: Some(view),
+            records,
+            migrated,
+            declaration: Store::<M>::declared(&build),
+        })
     }
 }
 
 impl OnDiskStateMachine for Source {
     fn declaration(&self) -> Option<Declaration> {
-        Some((self.declaration)())
+        Some(self.declaration.clone())
     }
 
     fn holds_data(&self) -> Result<bool, MachineError> {

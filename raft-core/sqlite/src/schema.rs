@@ -109,12 +109,17 @@ pub(crate) fn has_table(db: &Connection, name: &str) -> Result<bool> {
     db.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?")?.exists([name])
 }
 
+/// Lists the service's tables, apart from virtual ones and those behind them.
+pub(crate) fn ordinary_tables(db: &Connection) -> Result<Vec<String>> {
+    let tables = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table'
+        AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_raft*' ORDER BY name";
+    texts(db, tables, [])
+}
+
 /// Gives each table triggers that do nothing, and that no other connection can compile. The tables
 /// behind a virtual one get none: they would make its module reenter itself while it writes.
 pub(crate) fn lock(db: &Connection) -> Result<()> {
-    let tables = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table'
-        AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_raft*' ORDER BY name";
-    for table in texts(db, tables, [])? {
+    for table in ordinary_tables(db)? {
         for verb in ["INSERT", "UPDATE", "DELETE"] {
             let (name, table) = (quote(&format!("_raft_guard {verb} {table}")), quote(&table));
             db.execute_batch(&format!(

@@ -9,7 +9,7 @@ use crate::error::{Error, deterministic_code};
 use crate::file::File;
 use crate::image;
 use crate::inspection::{self, complaint};
-use crate::machine::SqliteMachine;
+use crate::machine::Definition;
 use crate::schema::{self, Object, quote};
 use crate::state::Migrated;
 use crate::writer::Writer;
@@ -55,12 +55,13 @@ pub(crate) fn open(file: &File) -> Result<Connection, Error> {
 
 /// Fails unless a node can load the database, keeps all its values, and can run the remaining
 /// migrations on it. `room` is a directory for a copy.
-pub(crate) fn check<M: SqliteMachine>(
+pub(crate) fn check(
     view: &mut Connection,
+    build: Definition,
     migrated: Migrated,
     room: &Path,
 ) -> Result<(), Error> {
-    let empty = File::new::<M>(&room.join("empty.db"))?;
+    let empty = File::new(&room.join("empty.db"), build)?;
     let mut problems = inspection::problems(view)?;
     problems.extend(inspection::too_wide(view)?);
     problems.extend(missing_parts(view, &empty.scratch()?)?);
@@ -69,7 +70,7 @@ pub(crate) fn check<M: SqliteMachine>(
         problems.push(format!("its text is in UTF-16, which sorts differently; {convert}"));
     }
     refuse(&problems)?;
-    check_number(view, &empty, &M::MIGRATIONS[..migrated.number as usize])?;
+    check_number(view, &empty, &build.migrations[..migrated.number as usize])?;
 
     // The rest reads the whole file.
     view.execute_batch("PRAGMA ignore_check_constraints = ON")?;
@@ -77,7 +78,7 @@ pub(crate) fn check<M: SqliteMachine>(
     damage.retain(|it| it != "ok");
     refuse(&damage)?;
 
-    let file = File::new::<M>(&room.join("copy.db"))?;
+    let file = File::new(&room.join("copy.db"), build)?;
     let mut copy = Writer::open(&file)?;
     match image::stream(view, migrated, |image| copy.replace(&file, Some(image), &[])) {
         Err(Error::Sqlite(error)) if deterministic_code(&error).is_some() => {
@@ -87,7 +88,7 @@ pub(crate) fn check<M: SqliteMachine>(
     }
     refuse(&changed_values(view, &copy.db)?)?;
 
-    match copy.rehearse(M::MIGRATIONS, |_| Ok(())) {
+    match copy.rehearse(build.migrations, |_| Ok(())) {
         Some(failure) => Err(Error::File(format!(
             "nothing was imported, because {failure}. Check that the database has had {} \
              migrations, or correct its data in a copy",

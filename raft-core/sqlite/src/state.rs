@@ -57,8 +57,8 @@ pub(crate) struct State {
 
 impl Migrated {
     /// Fails if a build with so many migrations does not know this schema.
-    pub(crate) fn check(self, known: usize) -> Result<(), Error> {
-        if self.number as usize <= known {
+    pub(crate) fn check(self, known: u32) -> Result<(), Error> {
+        if self.number <= known {
             return Ok(());
         }
         Err(Error::File(format!(

@@ -25,7 +25,7 @@ use crate::error::{Error, Failure, Rejected};
 use crate::file::{self, File};
 use crate::history::History;
 use crate::image::{self, Image};
-use crate::machine::{Input, Kind, Migration, Seed, SqliteMachine, new_seed};
+use crate::machine::{Definition, Input, Kind, Migration, Seed, SqliteMachine, new_seed};
 use crate::progress::Progress;
 use crate::schema;
 use crate::shared::Shared;
@@ -75,16 +75,18 @@ impl<M: SqliteMachine> Store<M> {
     /// format or other migrations than this build, or if SQLite cannot write temporary files. Its
     /// rows are not changed then.
     pub fn open(path: impl AsRef<Path>) -> Result<Store<M>, Error> {
-        const { assert!(!M::MIGRATIONS.is_empty(), "a service needs at least one migration") };
-        Store::open_file(path.as_ref()).map_err(|error| error.at(path.as_ref()))
+        Store::open_as(Definition::of::<M>(), path.as_ref())
     }
 
-    fn open_file(path: &Path) -> Result<Store<M>, Error> {
-        let file = File::new::<M>(path)?;
+    pub(crate) fn open_as(build: Definition, path: &Path) -> Result<Store<M>, Error> {
+        File::new(path, build).and_then(Store::open_file).map_err(|error| error.at(path))
+    }
+
+    fn open_file(file: File) -> Result<Store<M>, Error> {
         file::check_temporary_files()?;
         let writer = Writer::open(&file)?;
-        writer.state.migrated.check(M::MIGRATIONS.len())?;
-        History::read(&writer.db)?.check::<M>().map_err(Error::File)?;
+        writer.state.migrated.check(file.definition.version())?;
+        History::read(&writer.db)?.check(&file.definition).map_err(Error::File)?;
 
         let progress = watch::Sender::new(Progress { state: writer.state, ..Progress::default() });
         let target = file.path.canonicalize().map_err(Error::io)?;
@@ -104,8 +106,8 @@ impl<M: SqliteMachine> Store<M> {
         })
     }
 
-    pub(crate) fn declared() -> Declaration {
-        Declaration::of::<Store<M>>(M::MIGRATIONS.len() as u32).accepting(M::ACCEPTED_CHANGES)
+    pub(crate) fn declared(build: &Definition) -> Declaration {
+        Declaration::of::<Store<M>>(build.version()).accepting(M::ACCEPTED_CHANGES)
     }
 
     fn state(&self) -> State {
@@ -123,7 +125,7 @@ impl<M: SqliteMachine> Store<M> {
     /// Takes note that the database has had other migrations than before.
     fn follow_migrations(&mut self) -> Result<(), Error> {
         let history = History::read(&self.shared.writer().db)?;
-        self.difference = history.check::<M>().err();
+        self.difference = history.check(&self.file.definition).err();
         self.failure = None;
         self.has_failed_in_log = false;
         self.report();
@@ -172,7 +174,7 @@ impl<M: SqliteMachine> Store<M> {
 
     fn replace(&mut self, from: Option<&mut dyn Read>, records: &Records) -> Result<(), Error> {
         let image = from.map(Image::open).transpose()?;
-        image.iter().try_for_each(|image| image.migrated.check(M::MIGRATIONS.len()))?;
+        image.iter().try_for_each(|image| image.migrated.check(self.file.definition.version()))?;
 
         let mut writer = self.shared.writer();
         writer.replace(&self.file, image, records)?;
@@ -208,7 +210,7 @@ impl<M: SqliteMachine> Protocol for Store<M> {
 
 impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
     fn declaration(&self) -> Option<Declaration> {
-        Some(Store::<M>::declared())
+        Some(Store::<M>::declared(&self.file.definition))
     }
 
     fn holds_data(&self) -> Result<bool, MachineError> {
@@ -273,7 +275,8 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
     /// been rehearsed.
     fn next_wake_up(&self) -> Result<Option<WakeUp>, MachineError> {
         let done = self.state().migrated.number;
-        let Some(migration) = Migration::after(done, M::MIGRATIONS, self.seed) else {
+        let Some(migration) = Migration::after(done, self.file.definition.migrations, self.seed)
+        else {
             return Ok(None);
         };
         let version = migration.number;
@@ -286,13 +289,14 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
 
     fn rehearse(&mut self) -> Option<Obstacle> {
         let State { position, migrated, .. } = self.state();
-        let is_pending = (migrated.number as usize) < M::MIGRATIONS.len();
+        let is_pending = migrated.number < self.file.definition.version();
         let stands = |it: &Passed| it.position == position || Instant::now() < it.until;
 
         if is_pending && !self.passed.as_ref().is_some_and(stands) && self.difference.is_none() {
             tracing::debug!(migration = migrated.number + 1, "rehearsing the pending migrations");
             let began = Instant::now();
-            self.failure = self.shared.writer().rehearse(M::MIGRATIONS, |_| Ok(()));
+            self.failure =
+                self.shared.writer().rehearse(self.file.definition.migrations, |_| Ok(()));
             let passed = Passed { position, until: Instant::now() + began.elapsed() };
             self.passed = self.failure.is_none().then_some(passed);
             self.report();

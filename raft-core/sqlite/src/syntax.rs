@@ -67,13 +67,44 @@ pub(crate) fn words(sql: &str) -> impl Iterator<Item = String> {
     spans(sql).map(|span| sql[span].trim_matches(['"', '`', '[', ']']).to_ascii_lowercase())
 }
 
+/// Returns the parameters in the order in which they occur, such as `?`, `?2` and `:name`.
+pub(crate) fn parameters(sql: &str) -> impl Iterator<Item = &str> {
+    let mut spans = spans(sql).peekable();
+    std::iter::from_fn(move || {
+        let mut last_end = None;
+        loop {
+            let span = spans.next()?;
+            let is_mark = match &sql[span.clone()] {
+                "?" | ":" | "@" => true,
+                // A name may have one within it.
+                "$" => last_end != Some(span.start),
+                _ => false,
+            };
+            if !is_mark {
+                last_end = sql[span.clone()].ends_with(is_word).then_some(span.end);
+                continue;
+            }
+
+            let is_name = |text: &str| match &sql[span.clone()] {
+                "?" => text.starts_with(|it: char| it.is_ascii_digit()),
+                _ => text.starts_with(is_word),
+            };
+            let name = spans.next_if(|next| next.start == span.end && is_name(&sql[next.clone()]));
+            return Some(&sql[span.start..name.map_or(span.end, |it| it.end)]);
+        }
+    })
+}
+
 pub(crate) fn tokens(sql: &str) -> Vec<String> {
     words(sql).collect()
 }
 
+fn is_word(character: char) -> bool {
+    character.is_alphanumeric() || character == '_' || !character.is_ascii()
+}
+
 /// Finds the tokens. To SQLite, a byte order mark before a token is white space.
 fn spans(sql: &str) -> impl Iterator<Item = Range<usize>> {
-    let is_word = |it: char| it.is_alphanumeric() || it == '_' || !it.is_ascii();
     let mut rest = sql;
     std::iter::from_fn(move || {
         loop {

@@ -26,7 +26,8 @@ use crate::{checkpoint, schema, system};
 const IN_MEMORY: &str = "PRAGMA cache_spill = OFF; PRAGMA temp_store = MEMORY";
 
 /// For migrations, which may change more than fits into memory. SQLite cannot change this within a
-/// transaction, so it also holds for the commands in their batch.
+/// transaction, so it also holds for the commands in their batch. Commands that carry their SQL
+/// always spill, because they ignore no error.
 const SPILLING: &str = "PRAGMA cache_spill = ON; PRAGMA temp_store = FILE";
 
 pub(crate) struct Writer {
@@ -77,7 +78,9 @@ impl Writer {
         let (state, schema_version) = (State::read(&first)?, schema_version(&first)?);
         first.commit()?;
 
-        let guards = Guards::install(&mut db)?;
+        let commands =
+            if file.definition.is_limited { Author::Statements } else { Author::Command };
+        let guards = Guards::install(&mut db, commands)?;
         Ok(Writer { db, guards, state, schema_version, spills: false, is_stale: false })
     }
 
@@ -91,7 +94,7 @@ impl Writer {
         P: Protocol<Command = Input<M::Command>, Reply = Result<M::Reply, Rejected>>,
     {
         let may_migrate = entries.iter().any(|it| it.version > self.state.migrated.number);
-        let mut findings = Findings::new(may_migrate);
+        let mut findings = Findings::new(may_migrate || self.guards.commands == Author::Statements);
 
         // This ends, because each entry causes at most two repetitions, and spilling one more.
         let (replies, state, schema_version) = 'attempt: loop {
@@ -113,6 +116,7 @@ impl Writer {
         };
 
         (self.state, self.schema_version) = (state, schema_version);
+        self.is_stale = false;
         Ok((replies, findings))
     }
 
@@ -206,8 +210,8 @@ impl Writer {
             self.guards.study(&db)?;
         }
 
-        // A migration may be rolled back with this attempt.
-        self.is_stale = may_migrate;
+        // A migration, and the study itself, may be rolled back with this attempt.
+        self.is_stale |= may_migrate;
         Ok(Batch { db, guards: &self.guards, migrated: self.state.migrated, findings })
     }
 }

@@ -11,11 +11,13 @@ use telegraph_proto::admin::inspection_service_server::{
     InspectionService, InspectionServiceServer,
 };
 use telegraph_proto::admin::upgrade_service_server::{UpgradeService, UpgradeServiceServer};
-use telegraph_proto::admin::{Done, FinishUpgradeRequest, ReadLogRequest, ReadStateRequest};
+use telegraph_proto::admin::{
+    Done, FinishUpgradeRequest, JsonChunk, ReadLogRequest, ReadStateRequest, RunSqlRequest,
+};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
-use crate::embedded::inspection::{Inspector, Lines, Subject};
+use crate::embedded::inspection::{Inspector, Lines, RunSql, SqlFailure, Subject};
 use crate::embedded::replica::{QUORUM_TIMEOUT, Replica};
 use crate::life::service::{Answer, refused};
 
@@ -25,6 +27,7 @@ pub(crate) const SORT_TIMEOUT: Duration = Duration::from_mins(1);
 pub(super) struct Additions {
     pub(super) replica: Arc<Replica>,
     pub(super) inspector: Inspector,
+    pub(super) run_sql: Option<RunSql>,
 }
 
 impl Additions {
@@ -87,5 +90,22 @@ impl InspectionService for Additions {
 
     async fn read_state(&self, request: Request<ReadStateRequest>) -> Answer<Lines> {
         self.show(Subject::State { table: request.into_inner().table }).await
+    }
+
+    async fn run_sql(&self, request: Request<RunSqlRequest>) -> Answer<JsonChunk> {
+        let run_sql = self.run_sql.as_ref().ok_or_else(|| refused("this service takes no SQL"))?;
+        let RunSqlRequest { sql, is_write } = request.get_ref().clone();
+        let running = async {
+            match run_sql(sql, is_write).await {
+                Ok(lines) => Ok(JsonChunk { text: lines.into_bytes() }),
+                Err(SqlFailure { why, may_have_happened: true }) => Err(Status::unknown(why)),
+                Err(SqlFailure { why, .. }) => Err(refused(why)),
+            }
+        };
+        match is_write {
+            // The statements may have secrets, so only the replicated log gets them.
+            true => self.replica.act(&request, "execute", "").run(running).await,
+            false => running.await.map(Response::new),
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use raft_core::Position;
 use raft_core::command::{Handle, Protocol};
@@ -36,6 +37,15 @@ pub type Lines = BoxStream<'static, Result<JsonChunk, Status>>;
 
 /// Reads a running node, without its types.
 pub type Inspector = Arc<dyn Fn(Subject) -> Lines + Send + Sync>;
+
+/// Runs an operator's SQL, and returns lines of JSON. The flag allows it to write.
+pub type RunSql =
+    Arc<dyn Fn(String, bool) -> BoxFuture<'static, Result<String, SqlFailure>> + Send + Sync>;
+
+pub struct SqlFailure {
+    pub why: String,
+    pub may_have_happened: bool,
+}
 
 struct Pipe(mpsc::Sender<JsonChunk>);
 

@@ -12,7 +12,7 @@ use tonic::service::Routes;
 use crate::backup::scheduler::BackupPlan;
 use crate::embedded::admin::Additions;
 use crate::embedded::flags::{ClusterFlags, ServeFlags};
-use crate::embedded::inspection::Inspector;
+use crate::embedded::inspection::{Inspector, RunSql};
 use crate::embedded::key_limits;
 use crate::embedded::replica::Replica;
 use crate::exit::WrongSettings;
@@ -34,6 +34,7 @@ pub struct Launch<'a> {
 pub struct Started<T> {
     pub node: Node,
     pub inspector: Inspector,
+    pub run_sql: Option<RunSql>,
     /// What the program needs to serve its callers.
     pub own: T,
 }
@@ -64,10 +65,10 @@ impl<'a> Launch<'a> {
         let admin = Admin::new(program);
         let builder = self.backups.prepare(NodeBuilder::from(config.clone()), program, &self.plan);
         let builder = builder.services(Routes::new(admin.for_nodes()));
-        let Started { node, inspector, own } = start(builder).await?;
+        let Started { node, inspector, run_sql, own } = start(builder).await?;
 
         let replica = Replica::new(node, program, config, self.plan.clone(), cluster.key_flags());
-        let additions = Additions { replica: Arc::clone(&replica), inspector };
+        let additions = Additions { replica: Arc::clone(&replica), inspector, run_sql };
         starting.finish(&replica, additions.add_to(admin.for_owner_of(&replica))).context(
             "failed to create the admin socket (--data-dir needs free space and must support \
              sockets)",

@@ -20,7 +20,9 @@ use crate::embedded::apart;
 use crate::embedded::commands::{CommonCommand, WITH_SETTINGS};
 use crate::embedded::error::Error;
 use crate::embedded::flags::ClusterFlags;
-use crate::embedded::inspection::{Inspector, Lines, Subject, lines_of, proposals, write_log};
+use crate::embedded::inspection::{
+    Inspector, Lines, RunSql, Subject, lines_of, proposals, write_log,
+};
 use crate::embedded::launch::{Launch, Started};
 use crate::embedded::listing::LogArgs;
 use crate::embedded::particulars::{self, content_of};
@@ -47,7 +49,7 @@ type Loading<'a> = BoxFuture<'a, anyhow::Result<Option<Content>>>;
 #[derive(Clone)]
 #[must_use]
 pub struct Operator {
-    program: Program,
+    pub(super) program: Program,
     content: ReadContent,
     load: Option<Arc<dyn Fn(Trial) -> Loading<'static> + Send + Sync>>,
     log_of_node: fn(Node, Option<Position>) -> Lines,
@@ -142,6 +144,15 @@ impl Operator {
         settings: Settings,
         start: impl FnOnce(NodeBuilder) -> F,
     ) -> Result<Running<N>, Error> {
+        self.start_with(settings, start, |_| None).await
+    }
+
+    pub(super) async fn start_with<N: AsRef<Node>, F: Future<Output = Result<N, StartError>>>(
+        &self,
+        settings: Settings,
+        start: impl FnOnce(NodeBuilder) -> F,
+        run_sql: fn(&N) -> Option<RunSql>,
+    ) -> Result<Running<N>, Error> {
         let flags = settings.parsed().map_err(Error)?;
         let launch = Launch::new(self.program, &flags).map_err(|wrong| Error(wrong.into()))?;
         let threads =
@@ -150,7 +161,12 @@ impl Operator {
         let starting = launch.start(|builder| async move {
             let own = start(builder).await?;
             let node = own.as_ref().clone();
-            Ok(Started { inspector: self.inspector(node.clone()), node, own })
+            Ok(Started {
+                inspector: self.inspector(node.clone()),
+                run_sql: run_sql(&own),
+                node,
+                own,
+            })
         });
         let (launched, node) = threads.adopt(starting).await.map_err(Error)?;
         Ok(Running::new(node, launched, flags.node.stop_wait(), threads))

@@ -7,6 +7,7 @@ mod chinook;
 mod club;
 mod cluster;
 mod codes;
+mod database;
 mod disk;
 mod guards;
 mod history;

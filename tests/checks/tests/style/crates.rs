@@ -26,7 +26,8 @@ const RULES: &[Rule] = &[
     Rule { name: "telegraph-version", uses: "", not_itself: "", not_at_all: "" },
     Rule {
         name: "telegraph-features",
-        uses: "raft-core raft-core-host raft-core-redb telegraph-relay telegraph-test-support",
+        uses: "raft-core raft-core-host raft-core-redb raft-core-sqlite telegraph-relay \
+               telegraph-test-support",
         not_itself: "",
         not_at_all: "",
     },
@@ -83,8 +84,8 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "raft-core-sqlite",
-        uses: "raft-core",
-        not_itself: "openraft axum serde_json",
+        uses: "raft-core raft-core-ops",
+        not_itself: "openraft axum",
         not_at_all: "sled redb",
     },
     Rule {

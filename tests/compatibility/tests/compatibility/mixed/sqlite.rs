@@ -75,7 +75,7 @@ fn a_failing_migration_in_a_mixed_cluster_costs_neither_the_writes_nor_the_rollb
     assert_eq!(site.balance(1), "15");
 
     old[1].kill();
-    let refusal = site.start_next(1).err().expect("it is refused").to_string();
+    let refusal = site.start_next(1).expect_err("it is refused").to_string();
     assert!(refusal.contains("migration 2 has failed: UNIQUE constraint failed"), "{refusal}");
     old[1].start();
     site.post(1, "fourth");

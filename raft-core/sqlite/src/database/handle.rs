@@ -1,0 +1,207 @@
+//! The handle of a member whose commands are SQL.
+
+use std::fmt;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_core::command::{IdempotencyKey, TypedSession};
+use raft_core::{Answer, Node, Position, ReadLevel};
+use rusqlite::config::DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER as TRIGGERS;
+use rusqlite::{Connection, Params};
+use tempfile::TempDir;
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+
+use crate::database::machine::{Call, Command, Reply, Statements};
+use crate::database::rows::{FromRow, Outcome};
+use crate::database::statement::{Statement, sql};
+use crate::error::Error;
+use crate::machine::Input;
+use crate::node::SqliteNode;
+use crate::store::Store;
+
+/// Time for a call, unless the caller gives another. It outlasts several elections.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A write takes its parameters at once, so that its future borrows none of them.
+type Write<'a, T> = Pin<Box<dyn Future<Output = Result<T, Error>> + Send + 'a>>;
+
+/// A replicated database that takes SQL, from a [`Service`](crate::Service). Cheap to clone. The node
+/// halts when the last handle is dropped.
+///
+/// Every call works on any member. A write returns once it is on the disks of a majority. It is
+/// applied once, even if the handle has to send it again to a new leader.
+#[derive(Clone)]
+pub struct Database {
+    member: Arc<Member>,
+    key: Option<IdempotencyKey>,
+    timeout: Duration,
+}
+
+struct Member {
+    node: SqliteNode<Statements>,
+    /// The first write opens it.
+    session: OnceCell<TypedSession<Store<Statements>>>,
+    /// The directory of a temporary database.
+    _scratch: Option<TempDir>,
+}
+
+impl Database {
+    pub(crate) fn new(node: SqliteNode<Statements>, scratch: Option<TempDir>) -> Database {
+        let member = Member { node, session: OnceCell::new(), _scratch: scratch };
+        Database { member: Arc::new(member), key: None, timeout: TIMEOUT }
+    }
+
+    /// Runs one statement, and returns the number of rows that it has changed.
+    pub fn execute(&self, text: &str, parameters: impl Params) -> Write<'_, usize> {
+        self.write(sql(text, parameters), |outcome| Ok(outcome.changed()))
+    }
+
+    /// Runs one statement, and returns the first row of its `RETURNING`. Without a row, it fails
+    /// with rusqlite's `QueryReturnedNoRows`. The write stands even if that row does not fit `T`.
+    pub fn write_row<T: FromRow<Shape> + 'static, Shape: 'static>(
+        &self,
+        text: &str,
+        parameters: impl Params,
+    ) -> Write<'_, T> {
+        self.write(sql(text, parameters), Outcome::row)
+    }
+
+    /// Works like [`write_row`](Database::write_row), but returns any number of rows.
+    pub fn write_rows<T: FromRow<Shape> + 'static, Shape: 'static>(
+        &self,
+        text: &str,
+        parameters: impl Params,
+    ) -> Write<'_, Vec<T>> {
+        self.write(sql(text, parameters), Outcome::rows)
+    }
+
+    /// Runs all of the statements or none, and returns the outcome of each.
+    pub fn transaction(
+        &self,
+        statements: impl IntoIterator<Item = Statement>,
+    ) -> Write<'_, Vec<Outcome>> {
+        let calls: Result<_, _> = statements.into_iter().map(|statement| statement.0).collect();
+        Box::pin(async move { self.commit(calls?).await })
+    }
+
+    /// Runs queries on a blocking thread. They see every write that had returned on any member
+    /// before this call. Otherwise it works like [`SqliteNode::read_at`].
+    pub async fn read<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<T, Error> {
+        Ok(self.read_at(ReadLevel::Linearizable, look).await?.value)
+    }
+
+    /// Reads at another level, such as one that needs no leader.
+    pub async fn read_at<T: Send + 'static>(
+        &self,
+        level: ReadLevel,
+        look: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<Answer<T>, Error> {
+        self.member.node.read_at(level, self.timeout, look).await
+    }
+
+    /// Returns a handle for one write that a caller may repeat, at any member and after any error.
+    /// The write is applied once for this [key](raft_core::guide::guarantees#idempotency-keys), and
+    /// returns its first outcome again. Other statements or values under that key are refused.
+    #[must_use]
+    pub fn with_key(&self, key: impl Into<IdempotencyKey>) -> Database {
+        Database { key: Some(key.into()), ..self.clone() }
+    }
+
+    /// Returns a handle whose calls wait for this long, in place of 30 seconds.
+    #[must_use]
+    pub fn with_timeout(&self, timeout: Duration) -> Database {
+        Database { timeout, ..self.clone() }
+    }
+
+    /// Answers a readiness probe, as [`SqliteNode::readiness`].
+    pub fn readiness(&self) -> Result<(), String> {
+        self.member.node.readiness()
+    }
+
+    /// Returns the number of the last migration that this member has applied.
+    #[must_use]
+    pub fn migrations(&self) -> u32 {
+        self.member.node.migrations()
+    }
+
+    /// Returns the node, for its status, its membership and its shutdown.
+    #[must_use]
+    pub fn node(&self) -> &Node {
+        self.member.node.node()
+    }
+
+    fn write<T: 'static>(
+        &self,
+        Statement(call): Statement,
+        convert: fn(&Outcome) -> Result<T, Error>,
+    ) -> Write<'_, T> {
+        Box::pin(async move {
+            let outcomes = self.commit(vec![call?]).await?;
+            convert(outcomes.first().ok_or(rusqlite::Error::QueryReturnedNoRows)?)
+        })
+    }
+
+    async fn commit(&self, calls: Vec<Call>) -> Result<Vec<Outcome>, Error> {
+        let began = Instant::now();
+        let left = || self.timeout.saturating_sub(began.elapsed());
+        let Member { node, session, .. } = &*self.member;
+        node.wait_for_tables(left()).await?;
+        if node.is_migrating() && !self.fits_schema(&calls).await? {
+            node.wait_for_all_migrations(left()).await?;
+        }
+
+        let input = Input::seeded(Command::Transaction(calls));
+        let Answer { position, value } = match self.key {
+            Some(key) => node.propose_once(key, &input, left()).await?,
+            None => {
+                let session = session.get_or_try_init(|| node.open_session(left())).await?;
+                session.propose(&input, left()).await?
+            }
+        };
+        match node.explained(position, value).await? {
+            Reply::Committed(effects) => Ok(effects.into_iter().map(Outcome::new).collect()),
+            Reply::UnexpectedRows { statement, rows } => {
+                Err(Error::UnexpectedRows { statement: statement as usize, rows })
+            }
+        }
+    }
+
+    /// Returns whether the statements compile on this member's present schema. During a rollout,
+    /// those that do not may need the migration that is to come.
+    async fn fits_schema(&self, calls: &[Call]) -> Result<bool, Error> {
+        let texts = Vec::from_iter(calls.iter().map(|call| call.sql.clone()));
+        let compile = move |db: &Connection| {
+            // Only the writer can compile the triggers that guard each table.
+            db.set_db_config(TRIGGERS, false)?;
+            let is_unknown = |text: &String| db.prepare(text).is_err_and(|it| names_unknown(&it));
+            let fits = !texts.iter().any(is_unknown);
+            db.set_db_config(TRIGGERS, true).map(|_| fits)
+        };
+        Ok(self.read_at(ReadLevel::AtLeast(Position::default()), compile).await?.value)
+    }
+}
+
+/// Returns whether a statement names a table, column, index or key that does not exist.
+fn names_unknown(error: &rusqlite::Error) -> bool {
+    let text = error.to_string();
+    ["no such ", "has no column", "values were supplied", "ON CONFLICT clause"]
+        .iter()
+        .any(|words| text.contains(words))
+}
+
+impl AsRef<Node> for Database {
+    fn as_ref(&self) -> &Node {
+        self.node()
+    }
+}
+
+impl fmt::Debug for Database {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Database").field(self.node()).finish()
+    }
+}

@@ -1,0 +1,181 @@
+//! The ready-made machine, whose command is a list of statements with their parameters.
+
+use raft_core::Context;
+use rusqlite::limits::Limit;
+use rusqlite::{Connection, Result, Transaction, ffi};
+use serde::{Deserialize, Serialize};
+
+use crate::bindings::{extended_code, parameter};
+use crate::database::value::Value;
+use crate::error::failure;
+use crate::machine::SqliteMachine;
+use crate::{limits, syntax};
+
+/// Size of all the rows that one command may return. Each member stores its replies.
+const RETURNED_BYTES_MAX: u64 = 1 << 20;
+
+/// SQLite's default limit of a value, which migrations keep.
+const VALUE_BYTES_DEFAULT: i32 = 1_000_000_000;
+
+pub(crate) struct Statements;
+
+// Logs and backups contain the layout of these types, so only append variants.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Command {
+    Transaction(Vec<Call>),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Call {
+    pub(crate) sql: String,
+    /// In the order of SQLite's indexes.
+    pub(crate) parameters: Vec<Parameter>,
+    pub(crate) expected_rows: Option<u64>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Parameter {
+    Value(Value),
+    /// A value in the first row that an earlier statement has returned.
+    Returned {
+        statement: u32,
+        column: u32,
+    },
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Reply {
+    Committed(Vec<Effect>),
+    /// Nothing was changed.
+    UnexpectedRows {
+        statement: u32,
+        rows: u64,
+    },
+}
+
+/// What one statement has done. The names of its columns are left out, because SQLite does not
+/// promise to keep those of expressions.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Effect {
+    pub(crate) changed: u64,
+    pub(crate) rows: Vec<Vec<Value>>,
+}
+
+impl SqliteMachine for Statements {
+    type Command = Command;
+    type Reply = Reply;
+
+    /// A `Service` has them.
+    const MIGRATIONS: &[&str] = &[];
+
+    fn apply(db: &Transaction<'_>, command: Command, _: &Context) -> Result<Reply> {
+        let Command::Transaction(calls) = command;
+        // Only some versions of rusqlite return a result.
+        let _ = db.set_limit(Limit::SQLITE_LIMIT_LENGTH, limits::BYTES_MAX as i32);
+        let reply = transact(db, &calls);
+        let _ = db.set_limit(Limit::SQLITE_LIMIT_LENGTH, VALUE_BYTES_DEFAULT);
+        reply
+    }
+
+    /// Each member runs the statement that it is sent, on the schema that all have at that point.
+    fn version_of(_: &Command) -> u32 {
+        1
+    }
+
+    fn frees_space(Command::Transaction(calls): &Command) -> bool {
+        calls.iter().all(|call| syntax::words(&call.sql).next().as_deref() == Some("delete"))
+    }
+}
+
+fn transact(db: &Connection, calls: &[Call]) -> Result<Reply> {
+    // An error undoes the command by itself, but could not say which statement was disappointed.
+    if calls.iter().any(Call::is_conditional) {
+        db.prepare_cached("SAVEPOINT statements")?.execute([])?;
+    }
+    let undo = |statement: u32, rows: u64| {
+        db.prepare_cached("ROLLBACK TO statements")?.execute([])?;
+        Ok(Reply::UnexpectedRows { statement, rows })
+    };
+
+    let mut effects: Vec<Effect> = Vec::with_capacity(calls.len());
+    let mut room = RETURNED_BYTES_MAX;
+    for (index, call) in (0..).zip(calls) {
+        let has_no_row = |it: &u32| effects.get(*it as usize).is_some_and(|it| it.rows.is_empty());
+        if let Some(source) = call.sources().find(has_no_row) {
+            return undo(source, 0);
+        }
+
+        let (effect, rows) = run(db, call, &effects, &mut room).map_err(|error| match calls {
+            [_] => error,
+            _ => failure(
+                extended_code(&error).unwrap_or(ffi::SQLITE_ERROR),
+                format_args!("statement {index}: {error}"),
+            ),
+        })?;
+        if call.expected_rows.is_some_and(|expected| expected != rows) {
+            return undo(index, rows);
+        }
+        effects.push(effect);
+    }
+    Ok(Reply::Committed(effects))
+}
+
+/// Also returns the number of rows that the statement has changed, or has returned if it is a query.
+fn run(db: &Connection, call: &Call, earlier: &[Effect], room: &mut u64) -> Result<(Effect, u64)> {
+    let mut statement = db.prepare_cached(&call.sql)?;
+    if statement.parameter_count() != call.parameters.len() {
+        let given = call.parameters.len();
+        return Err(rusqlite::Error::InvalidParameterCount(given, statement.parameter_count()));
+    }
+    for (index, given) in (1_usize..).zip(&call.parameters) {
+        statement.raw_bind_parameter(index, parameter(given.value(earlier)?.as_ref()))?;
+    }
+
+    let columns = statement.column_count();
+    let mut rows = Vec::new();
+    let mut query = statement.raw_query();
+    while let Some(row) = query.next()? {
+        let mut values = Vec::with_capacity(columns);
+        for value in (0..).map_while(|column: usize| row.get_ref(column).ok()) {
+            *room = room.checked_sub(limits::size(value).max(1)).ok_or_else(|| {
+                failure(ffi::SQLITE_TOOBIG, "a write may return 1 MiB; read the rows afterwards")
+            })?;
+            values.push(value.into());
+        }
+        rows.push(values);
+    }
+    drop(query);
+
+    let changed = if statement.readonly() { 0 } else { db.changes() };
+    let counted = if statement.readonly() { rows.len() as u64 } else { changed };
+    Ok((Effect { changed, rows }, counted))
+}
+
+impl Call {
+    fn is_conditional(&self) -> bool {
+        self.expected_rows.is_some() || self.sources().next().is_some()
+    }
+
+    /// Returns the statements whose values it uses.
+    fn sources(&self) -> impl Iterator<Item = u32> {
+        self.parameters.iter().filter_map(|parameter| match parameter {
+            Parameter::Returned { statement, .. } => Some(*statement),
+            Parameter::Value(_) => None,
+        })
+    }
+}
+
+impl Parameter {
+    fn value<'a>(&'a self, earlier: &'a [Effect]) -> Result<&'a Value> {
+        match self {
+            Parameter::Value(value) => Ok(value),
+            &Parameter::Returned { statement, column } => {
+                let row = earlier.get(statement as usize).and_then(|it| it.rows.first());
+                row.and_then(|row| row.get(column as usize)).ok_or_else(|| {
+                    let text = format!("no earlier statement {statement} has a column {column}");
+                    failure(ffi::SQLITE_RANGE, text)
+                })
+            }
+        }
+    }
+}

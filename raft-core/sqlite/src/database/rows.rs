@@ -1,0 +1,91 @@
+//! What a write returns, as typed rows.
+
+use rusqlite::types::{FromSql, ValueRef};
+
+use crate::database::machine::Effect;
+use crate::database::value::Value;
+use crate::error::Error;
+
+/// What one statement of a transaction has done.
+#[derive(Clone, Debug)]
+pub struct Outcome {
+    changed: u64,
+    rows: Vec<Row>,
+}
+
+/// A row that a write has returned.
+#[derive(Clone, Debug)]
+pub struct Row(Vec<Value>);
+
+/// A type that a [`Row`] converts to: one of rusqlite's values for its first column, or a tuple of
+/// up to twelve for as many columns. The compiler finds the `Shape`, which tells these apart.
+pub trait FromRow<Shape>: Sized {
+    /// Converts the row.
+    fn from_row(row: &Row) -> Result<Self, Error>;
+}
+
+impl Outcome {
+    pub(crate) fn new(Effect { changed, rows }: Effect) -> Outcome {
+        Outcome { changed, rows: rows.into_iter().map(Row).collect() }
+    }
+
+    /// Returns the number of rows that the statement itself has inserted, updated or deleted.
+    #[must_use]
+    pub fn changed(&self) -> usize {
+        self.changed as usize
+    }
+
+    /// Returns the first row of a query or a `RETURNING`. Fails with rusqlite's
+    /// `QueryReturnedNoRows` if there is none.
+    pub fn row<T: FromRow<Shape>, Shape>(&self) -> Result<T, Error> {
+        T::from_row(self.rows.first().ok_or(rusqlite::Error::QueryReturnedNoRows)?)
+    }
+
+    /// Returns all its rows.
+    pub fn rows<T: FromRow<Shape>, Shape>(&self) -> Result<Vec<T>, Error> {
+        self.rows.iter().map(T::from_row).collect()
+    }
+}
+
+impl Row {
+    /// Converts the value of a column, counted from 0.
+    pub fn get<T: FromSql>(&self, column: usize) -> Result<T, Error> {
+        let value = self.0.get(column).ok_or(rusqlite::Error::InvalidColumnIndex(column))?.as_ref();
+        T::column_result(value).map_err(|error| {
+            rusqlite::Error::FromSqlConversionFailure(column, value.data_type(), error.into())
+                .into()
+        })
+    }
+
+    /// Returns the values of all columns.
+    pub fn values(&self) -> impl Iterator<Item = ValueRef<'_>> {
+        self.0.iter().map(Value::as_ref)
+    }
+}
+
+impl FromRow<Row> for Row {
+    fn from_row(row: &Row) -> Result<Row, Error> {
+        Ok(row.clone())
+    }
+}
+
+impl<T: FromSql> FromRow<()> for T {
+    fn from_row(row: &Row) -> Result<T, Error> {
+        row.get(0)
+    }
+}
+
+macro_rules! tuples {
+    ($($last:ident)?) => {};
+    ($first:ident $($name:ident)+) => {
+        impl<$($name: FromSql),+> FromRow<((),)> for ($($name,)+) {
+            fn from_row(row: &Row) -> Result<Self, Error> {
+                let mut columns = 0..;
+                Ok(($(row.get::<$name>(columns.next().unwrap_or_default())?,)+))
+            }
+        }
+        tuples!($($name)+);
+    };
+}
+
+tuples!(Z A B C D E F G H I J K L);

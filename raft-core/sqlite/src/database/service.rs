@@ -1,0 +1,133 @@
+//! A program's description of its database, from which the members start.
+
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::Path;
+use std::time::Duration;
+
+use raft_core::error::{MachineError, StartError};
+use raft_core::offline::backup::BackupSummary;
+use raft_core::{Node, NodeBuilder};
+use rusqlite::Connection;
+
+use crate::database::handle::Database;
+use crate::database::machine::Statements;
+use crate::error::Error;
+use crate::machine::Definition;
+use crate::node::SqliteNode;
+use crate::plain;
+use crate::store::Store;
+
+/// Time for the migrations of a temporary database.
+const MIGRATION_WAIT: Duration = Duration::from_secs(60);
+
+/// A program that keeps its data in a replicated [`Database`].
+#[derive(Clone, Copy, Debug)]
+#[must_use]
+pub struct Service {
+    #[cfg_attr(not(feature = "operator"), allow(dead_code, reason = "only operators see it"))]
+    pub(crate) name: &'static str,
+    /// The words that precede an operator's command.
+    #[cfg_attr(not(feature = "operator"), allow(dead_code, reason = "only operators see it"))]
+    pub(crate) command: &'static str,
+    pub(crate) definition: Definition,
+}
+
+impl Service {
+    /// Takes the name of the program, and the SQL of its [migrations](crate#migrations). The name has
+    /// lower-case letters, digits and dashes. It prefixes the environment variables and the backups,
+    /// and the certificates contain it, so do not change it in a later release.
+    ///
+    /// # Panics
+    /// If there is no migration.
+    pub const fn new(name: &'static str, migrations: &'static [&'static str]) -> Service {
+        assert!(!migrations.is_empty(), "a service needs at least one migration");
+        let definition = Definition {
+            migrations,
+            edited_migrations: &[],
+            connect: |_| Ok(()),
+            is_limited: true,
+        };
+        Service { name, command: name, definition }
+    }
+
+    /// Sets the words that precede an operator's command, such as `notes cluster`, for the advice
+    /// in messages. The default is the program's name.
+    pub const fn invoked_as(mut self, command: &'static str) -> Service {
+        self.command = command;
+        self
+    }
+
+    /// Prepares each connection, as [`SqliteMachine::connect`](crate::SqliteMachine::connect) does.
+    pub const fn connect(
+        mut self,
+        connect: fn(&mut Connection) -> rusqlite::Result<()>,
+    ) -> Service {
+        self.definition.connect = connect;
+        self
+    }
+
+    /// Declares intended edits of migrations that have been applied. A node refuses a build with any
+    /// other edit, and its error has the text to add here.
+    pub const fn edited_migrations(mut self, edits: &'static [&'static str]) -> Service {
+        self.definition.edited_migrations = edits;
+        self
+    }
+
+    /// Starts a bare node on the database at `path`, like [`Store::start`]. Only members can call it,
+    /// because a command can read and change every table.
+    pub async fn start_node(
+        self,
+        builder: NodeBuilder,
+        path: impl AsRef<Path>,
+    ) -> Result<Database, StartError> {
+        Ok(Database::new(self.start_store(builder, path.as_ref()).await?, None))
+    }
+
+    /// Starts a cluster of one member in a temporary directory, for tests. It has had all migrations
+    /// when this returns, and is deleted with its last handle.
+    pub async fn temporary(self) -> Result<Database, StartError> {
+        let scratch = tempfile::tempdir().map_err(MachineError::from)?;
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(MachineError::from)?;
+        let address = listener.local_addr().map_err(MachineError::from)?;
+        let builder = Node::builder(1)
+            .member(1, address.to_string())
+            .listener(listener)
+            .data_dir(scratch.path().join("raft"))
+            .allow_plaintext()
+            .configure(|config| config.disk_check = false);
+
+        let node = self.start_store(builder, &scratch.path().join("db")).await?;
+        node.node().internal().rehearse_migrations().await.map_err(StartError::Migration)?;
+        node.node().bootstrap().await.map_err(MachineError::new)?;
+        node.wait_for_tables(MIGRATION_WAIT).await.map_err(MachineError::new)?;
+        Ok(Database::new(node, Some(scratch)))
+    }
+
+    /// Turns a plain database into a backup, as [`Store::import`] does. Blocks.
+    pub fn import(
+        self,
+        database: impl AsRef<Path>,
+        migrations: u32,
+        backup: impl AsRef<Path>,
+    ) -> Result<BackupSummary, Error> {
+        Store::<Statements>::import_as(
+            self.definition,
+            database.as_ref(),
+            migrations,
+            backup.as_ref(),
+        )
+    }
+
+    /// Copies the database of a member to a plain one, as [`Store::export`] does. Blocks.
+    pub fn export(self, database: impl AsRef<Path>, plain: impl AsRef<Path>) -> Result<u32, Error> {
+        plain::export(self.definition, database.as_ref(), plain.as_ref())
+    }
+
+    async fn start_store(
+        self,
+        builder: NodeBuilder,
+        path: &Path,
+    ) -> Result<SqliteNode<Statements>, StartError> {
+        Store::start_as(self.definition, builder.members_only(true), path.to_owned()).await
+    }
+}

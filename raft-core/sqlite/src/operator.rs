@@ -1,0 +1,148 @@
+//! Gives a [`Database`] the operator's layer: discovery, TLS, backups and the operator's commands.
+//!
+//! It needs the feature `operator`. The types from raft-core-host are described in its guide
+//! "Replicate an existing service".
+
+mod sql;
+
+use std::io::{Write as _, stderr, stdout};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::{ArgMatches, FromArgMatches, Parser, Subcommand};
+use raft_core_ops::internal::embedded::sql::{send, start};
+use raft_core_ops::internal::settings::DataDir;
+pub use raft_core_ops::{Error, Running, Settings};
+use raft_core_ops::{Operator, OperatorCommand};
+
+use crate::database::handle::Database;
+use crate::database::machine::Statements;
+use crate::database::service::Service;
+use crate::store::Store;
+
+/// The operator's commands, as a clap subcommand. They are those of every cluster, such as `status`,
+/// `backup` and `log`, and also `query`, `execute`, `import` and `export`. Later releases add more,
+/// so give them a subcommand of their own.
+#[derive(Debug)]
+pub struct Command(Choice);
+
+#[derive(Debug, Subcommand)]
+enum Choice {
+    #[command(flatten)]
+    Cluster(OperatorCommand),
+    /// Run a query at the running node, and print its rows as lines of JSON.
+    Query {
+        #[arg(allow_hyphen_values = true)]
+        sql: String,
+        #[command(flatten)]
+        data: DataDir,
+    },
+    /// Run statements as one transaction, through the running node.
+    Execute {
+        #[arg(allow_hyphen_values = true)]
+        sql: String,
+        #[command(flatten)]
+        data: DataDir,
+    },
+    /// Turn a plain SQLite database into a backup, which you then restore on one node.
+    Import {
+        /// The plain database. Stop everything that writes to it first.
+        database: PathBuf,
+        /// The backup file to create.
+        backup: PathBuf,
+        /// Number of this program's migrations that the database has had.
+        #[arg(long, value_name = "NUMBER")]
+        migrations: u32,
+    },
+    /// Copy the database of a node, which may be running, to a plain SQLite database.
+    Export {
+        /// The database of the node.
+        database: PathBuf,
+        /// The plain database to create.
+        plain: PathBuf,
+    },
+}
+
+impl Service {
+    /// Starts a node on the database at `path`. It forms or joins its cluster in the background, and
+    /// calls wait for that. [`Running::node`] is the [`Database`].
+    ///
+    /// # Errors
+    /// If the settings are wrong, before any data is changed, and as [`Store::start`].
+    pub async fn start(
+        self,
+        settings: Settings,
+        path: impl AsRef<Path>,
+    ) -> Result<Running<Database>, Error> {
+        let path = path.as_ref().to_owned();
+        let start_node = move |builder| self.start_node(builder, path);
+        start(&self.operator(), settings, start_node, |db| Some(sql::runner(db))).await
+    }
+
+    /// Works like [`Parser::parse`], and lets each of the [`Settings`] be a variable too, such as
+    /// `NOTES_DATA_DIR`.
+    #[must_use]
+    pub fn parse<T: Parser>(self) -> T {
+        self.operator().parse()
+    }
+
+    /// Runs an operator's command, prints its result or failure, and returns the exit code. It may
+    /// block, so run it in a process that does no other work.
+    pub async fn run(self, Command(choice): Command) -> ExitCode {
+        let operator = self.operator();
+        let outcome = match choice {
+            Choice::Cluster(command) => return operator.run(command).await,
+            Choice::Query { sql, data } => return send(&operator, &data, sql, false).await,
+            Choice::Execute { sql, data } => return send(&operator, &data, sql, true).await,
+            Choice::Import { database, backup, migrations } => {
+                self.import(database, migrations, &backup).map(|_| {
+                    let (backup, command) = (backup.display(), self.command);
+                    format!("Wrote {backup}. Load it on one node with `{command} restore`.")
+                })
+            }
+            Choice::Export { database, plain } => self.export(database, &plain).map(|migrations| {
+                format!("Wrote {}, which has had {migrations} migrations.", plain.display())
+            }),
+        };
+
+        // The work is over, so a closed pipe changes nothing.
+        let _ = match &outcome {
+            Ok(text) => writeln!(stdout(), "{text}"),
+            Err(error) => writeln!(stderr(), "{}: {error}", self.name),
+        };
+        if outcome.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    }
+
+    fn operator(self) -> Operator {
+        let operator = Operator::new(self.name).invoked_as(self.command);
+        operator.with_protocol::<Store<Statements>>().with_trial(
+            move |builder, scratch| async move {
+                Ok(self.start_node(builder, scratch.join("db")).await?)
+            },
+        )
+    }
+}
+
+impl Subcommand for Command {
+    fn augment_subcommands(command: clap::Command) -> clap::Command {
+        Choice::augment_subcommands(command)
+    }
+
+    fn augment_subcommands_for_update(command: clap::Command) -> clap::Command {
+        Choice::augment_subcommands_for_update(command)
+    }
+
+    fn has_subcommand(name: &str) -> bool {
+        Choice::has_subcommand(name)
+    }
+}
+
+impl FromArgMatches for Command {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Command, clap::Error> {
+        Choice::from_arg_matches(matches).map(Command)
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        self.0.update_from_arg_matches(matches)
+    }
+}

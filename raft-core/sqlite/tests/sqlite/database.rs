@@ -1,0 +1,171 @@
+//! A service that sends its SQL.
+
+use raft_core::error::{CommandError, ProposeError};
+use raft_core_sqlite::{Database, Error, Rejected, Row, Service, returned, sql};
+use rusqlite::{ffi, named_params, params};
+use telegraph_test_support::until;
+
+use crate::club::{BRIEF, Site};
+use crate::script::{assert_fails, query};
+
+const TABLES: &str = "
+    CREATE TABLE accounts (id INTEGER PRIMARY KEY, name TEXT UNIQUE, balance DEFAULT 10);
+    CREATE TABLE entries (account REFERENCES accounts, token DEFAULT (randomblob(8)),
+        at DEFAULT CURRENT_TIMESTAMP);
+    CREATE TABLE tags (name PRIMARY KEY) WITHOUT ROWID";
+const FIRST: Service = Service::new("bank", &[TABLES]);
+const SECOND: Service = Service::new("bank", &[TABLES, "ALTER TABLE accounts ADD mail"]);
+
+const OPEN: &str = "INSERT INTO accounts (name) VALUES (?) RETURNING id";
+const DEBIT: &str = "UPDATE accounts SET balance = balance - ?2 WHERE id = ?1 AND balance >= ?2";
+const CREDIT: &str = "UPDATE accounts SET balance = balance + ?2 WHERE id = ?1";
+
+async fn ask(db: &Database, text: &'static str) -> String {
+    db.read(move |db| query(db, text)).await.unwrap()
+}
+
+async fn start(site: &Site, service: Service, id: u64) -> Database {
+    let db = service.start_node(site.builder(id), site.path(&format!("{id}.db"))).await.unwrap();
+    let forming = db.node().clone();
+    tokio::spawn(async move { forming.bootstrap().await });
+    db
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn parameters_are_those_of_rusqlite_and_rows_are_typed() {
+    let db = FIRST.temporary().await.unwrap();
+    let id: i64 = db.write_row(OPEN, ["ada'; DROP TABLE accounts"]).await.unwrap();
+    assert_eq!(id, 1);
+
+    let named = "SELECT :b, @a, $c, :b, '?', x$y FROM (SELECT 1 AS x$y) -- :d";
+    let row = db.write_row(named, named_params! {"@a": 1.5, ":b": "b", "$c": [0_u8, 1]});
+    let row: (String, f64, Vec<u8>, String, String, bool) = row.await.unwrap();
+    assert_eq!(row, ("b".into(), 1.5, vec![0, 1], "b".into(), "?".into(), true));
+
+    let numbered = db.write_rows("VALUES (?3), (?), (?1)", params![1, 2, None::<i64>, 4]);
+    let numbered: Vec<Option<i64>> = numbered.await.unwrap();
+    assert_eq!(numbered, [None, Some(4), Some(1)]);
+
+    let defaults = "INSERT INTO entries (account) VALUES (1) RETURNING token, at";
+    let row: Row = db.write_row(defaults, ()).await.unwrap();
+    assert_eq!(row.get::<Vec<u8>>(0).unwrap().len(), 8);
+    assert!(row.get::<String>(1).unwrap().starts_with("20"));
+    assert_eq!(db.execute("DELETE FROM entries;", ()).await.unwrap(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mistaken_call_is_explained_and_never_proposed() {
+    let db = FIRST.temporary().await.unwrap();
+    let before = db.node().applied();
+    assert_fails(db.execute(OPEN, ("a", "b")).await, "Wrong number of parameters");
+    assert_fails(db.execute("DELETE FROM tags", [1]).await, "Wrong number of parameters");
+    assert_fails(db.execute("SELECT :a", named_params! {":b": 1}).await, ":b");
+    assert_fails(db.execute("DELETE FROM tags; DELETE FROM tags", ()).await, "several statements");
+    assert_fails(db.execute("DROP TABLE tags", ()).await, "in a migration");
+    assert_fails(db.execute("RELEASE statements", ()).await, "cannot begin with RELEASE");
+    assert_fails(db.execute("-- nothing", ()).await, "no statement");
+    assert_eq!(db.node().applied(), before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_is_all_or_nothing() {
+    let db = FIRST.temporary().await.unwrap();
+    let entry = "INSERT INTO entries (account) VALUES (?)";
+    let opening = [sql(OPEN, ["ada"]), sql(OPEN, ["alan"]), sql(entry, [returned(1, 0)])];
+    assert_eq!(db.transaction(opening).await.unwrap()[2].changed(), 1);
+    assert_eq!(ask(&db, "SELECT account FROM entries").await, "2");
+
+    let transfer = || [sql(CREDIT, (2, 6)), sql(DEBIT, (1, 6)).expect_rows(1)];
+    db.transaction(transfer()).await.unwrap();
+    let overdrawn = db.transaction(transfer()).await;
+    assert!(matches!(overdrawn, Err(Error::UnexpectedRows { statement: 1, rows: 0, .. })));
+
+    let nobody = "SELECT id FROM accounts WHERE name = 'nobody'";
+    let lookup = [sql(CREDIT, (1, 1)), sql(nobody, ()), sql(entry, [returned(1, 0)])];
+    let missing = db.transaction(lookup).await;
+    assert!(matches!(missing, Err(Error::UnexpectedRows { statement: 1, rows: 0, .. })));
+
+    let taken = db.transaction([sql(CREDIT, (1, 1)), sql(OPEN, ["ada"])]).await.unwrap_err();
+    assert_eq!(taken.sqlite_code(), Some(ffi::SQLITE_CONSTRAINT_UNIQUE));
+    assert!(taken.to_string().contains("statement 1: UNIQUE constraint failed: accounts.name"));
+    assert_eq!(ask(&db, "SELECT balance FROM accounts ORDER BY id").await, "4,16");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_with_a_key_is_applied_once() {
+    let db = FIRST.temporary().await.unwrap();
+    db.execute(OPEN, ["ada"]).await.unwrap();
+    let keyed = db.with_key("order-1");
+    for _ in 0..2 {
+        assert_eq!(keyed.execute(CREDIT, (1, 5)).await.unwrap(), 1);
+    }
+    let other = keyed.execute(CREDIT, (1, 6)).await;
+    let Err(Error::Command(CommandError::Propose(ProposeError::KeyReused { .. }))) = other else {
+        panic!("{other:?}")
+    };
+    assert_eq!(ask(&db, "SELECT balance FROM accounts").await, "15");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_statement_beyond_the_limits_is_rejected_and_the_next_one_runs() {
+    let db = FIRST.temporary().await.unwrap();
+    let endless = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)
+        INSERT INTO tags SELECT i FROM n";
+    let refused = db.execute(endless, ()).await;
+    assert!(matches!(refused, Err(Error::Rejected { reason: Rejected::Forbidden, .. })));
+    assert_fails(refused, "recursive");
+
+    let large = "INSERT INTO entries (token) VALUES (zeroblob(140000000))";
+    let too_much = [
+        (vec![sql("SELECT length(zeroblob(300000000))", ())], "too big"),
+        (vec![sql("SELECT zeroblob(2000000)", ())], "may return 1 MiB"),
+        (vec![sql(large, ()), sql(large, ())], "256 MiB"),
+    ];
+    for (statements, why) in too_much {
+        let error = db.transaction(statements).await.unwrap_err();
+        assert_eq!(error.sqlite_code(), Some(ffi::SQLITE_TOOBIG), "{error}");
+        assert!(error.to_string().contains(why), "{error}");
+    }
+    assert_eq!(db.execute("INSERT INTO tags VALUES (1)", ()).await.unwrap(), 1);
+    assert_eq!(ask(&db, "SELECT count(*) FROM entries").await, "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollout_takes_writes_throughout_and_applies_each_once() {
+    let site = Site::of(3);
+    let mut members = Vec::new();
+    for id in 1..=3 {
+        members.push(start(&site, FIRST, id).await);
+    }
+    members[0].execute(OPEN, ["ada"]).await.unwrap();
+
+    let mail = "UPDATE accounts SET mail = 'a'";
+    for (nth, id) in (0..).zip(1..=3) {
+        // One of the three leads, and is halted while these writes are under way.
+        let other = members[(nth + 1) % 3].clone();
+        let writing = tokio::spawn(async move {
+            for _ in 0..10 {
+                other.execute(CREDIT, (1, 1)).await.unwrap();
+            }
+        });
+        members[nth].node().halt().await;
+        writing.await.unwrap();
+
+        members[nth] = start(&site, SECOND, id).await;
+        members[nth].execute(CREDIT, (1, 1)).await.unwrap();
+        if id < 3 {
+            let early = members[nth].with_timeout(5 * BRIEF).execute(mail, ()).await;
+            assert!(matches!(early, Err(Error::NotMigrated(_))), "{early:?}");
+        }
+    }
+
+    assert_eq!(members[2].execute(mail, ()).await.unwrap(), 1);
+    until("all have migrated", async || members.iter().all(|it| it.migrations() == 2)).await;
+    assert_eq!(ask(&members[0], "SELECT balance, mail FROM accounts").await, "43|a");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_temporary_database_names_a_wrong_migration() {
+    let wrong = Service::new("bank", &[TABLES, "ALTER TABLE acounts ADD mail"]);
+    assert_fails(wrong.temporary().await, "migration 2 has failed: no such table: acounts");
+}
