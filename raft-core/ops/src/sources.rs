@@ -123,6 +123,14 @@ fn read_file(
     mistake.filter(|_| depends_on_file).map_or(Ok(defaults), Err)
 }
 
+/// Beginning of the ids of our flags among those of an application.
+const ID_PREFIX: &str = "raft-core:";
+
+/// Returns whether a flag has come from [`beside::add`].
+pub fn is_ours(flag: &Arg) -> bool {
+    flag.get_id().as_str().starts_with(ID_PREFIX)
+}
+
 pub(crate) struct Sources<'a> {
     /// Beginning of the variables. Without one, none is read.
     pub(crate) prefix: Option<&'a str>,
@@ -146,7 +154,9 @@ impl Sources<'_> {
         if let Some(prefix) = self.prefix {
             let name = variables::in_use(prefix, setting, self.settings);
             // An application may give an empty variable of its own a meaning.
-            if name.starts_with(&variable(prefix, "")) || flag.get_env().is_none() {
+            let is_foreign = self.settings.iter().any(is_ours) && !is_ours(setting);
+            if (!is_foreign && name.starts_with(&variable(prefix, ""))) || flag.get_env().is_none()
+            {
                 flag = with_variable(flag, name);
             }
         }

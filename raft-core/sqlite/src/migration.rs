@@ -35,7 +35,7 @@ pub(crate) fn run_old(db: &Connection, guards: &Guards, migration: &Migration) -
 
     db.set_db_config(FOREIGN_KEYS, false)?;
     let result = syntax::statements(&migration.sql).try_for_each(|statement| {
-        let result = guards.around(Author::OldMigration, || db.execute_batch(statement.sql));
+        let result = guards.around(Author::OldMigration, || db.execute_batch(statement.whole));
         guards.locate(&statement, result)
     });
     db.set_db_config(FOREIGN_KEYS, has_keys)?;

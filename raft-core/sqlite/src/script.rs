@@ -20,7 +20,7 @@ const SETTINGS: [&str; 3] =
 
 /// Pragmas that change no row. They tune or check one member's file, which is this crate's task.
 const SKIPPED: &str = "analysis_limit auto_vacuum busy_timeout cache_size cache_spill \
-    defer_foreign_keys encoding foreign_key_check incremental_vacuum integrity_check journal_mode \
+    encoding foreign_key_check incremental_vacuum integrity_check journal_mode \
     journal_size_limit locking_mode mmap_size optimize page_size quick_check secure_delete \
     shrink_memory synchronous temp_store threads wal_autocheckpoint wal_checkpoint";
 
@@ -30,6 +30,7 @@ enum Step {
     Commit,
     Rollback,
     ForeignKeys(bool),
+    Deferral(bool),
     Setting,
     Skipped,
     /// It inserts, updates or deletes rows.
@@ -46,6 +47,9 @@ struct Script<'a> {
     has_keys: bool,
     /// What the script has last said about them.
     wants_keys: Option<bool>,
+    /// What it had said when its transaction began.
+    keys_at_begin: Option<bool>,
+    wants_deferral: bool,
     is_in_transaction: bool,
 }
 
@@ -62,11 +66,17 @@ pub(crate) fn run(db: &Connection, guards: &Guards, sql: &str) -> Result<()> {
             &format!("; PRAGMA {name} = {}", schema::number(db, &format!("PRAGMA {name}"))?);
     }
 
-    // Children may come before their parents, because the check at the end covers all rows.
-    db.execute_batch("PRAGMA defer_foreign_keys = ON")?;
-    let mut script = Script { db, guards, has_keys, wants_keys: None, is_in_transaction: false };
+    let mut script = Script {
+        db,
+        guards,
+        has_keys,
+        wants_keys: None,
+        keys_at_begin: None,
+        wants_deferral: false,
+        is_in_transaction: false,
+    };
     let result = syntax::statements(sql)
-        .try_for_each(|statement| guards.locate(&statement, script.take(statement.sql)));
+        .try_for_each(|statement| guards.locate(&statement, script.take(statement.whole)));
     db.execute_batch(&settings)?;
     db.set_db_config(FOREIGN_KEYS, false)?;
     let result = result.and_then(|()| drop_temporary_objects(db, &temporary));
@@ -85,6 +95,7 @@ impl Script<'_> {
             Step::Commit if !self.is_in_transaction => Ok(()),
             Step::Begin => {
                 self.is_in_transaction = true;
+                self.keys_at_begin = self.wants_keys;
                 db.execute_batch("SAVEPOINT _raft_script")
             }
             Step::Commit => {
@@ -96,6 +107,15 @@ impl Script<'_> {
                 db.execute_batch("ROLLBACK TO _raft_script; RELEASE _raft_script")
             }
             Step::Rollback => Err(failure(ffi::SQLITE_ERROR, "no transaction is active")),
+            // SQLite ignores the pragma there. Obeying `OFF` deletes nothing, but obeying `ON` could.
+            Step::ForeignKeys(true) if self.is_in_transaction => {
+                self.wants_keys = self.keys_at_begin;
+                Ok(())
+            }
+            Step::Deferral(wanted) => {
+                self.wants_deferral = wanted;
+                Ok(())
+            }
             Step::ForeignKeys(wanted) => {
                 self.wants_keys = Some(wanted);
                 Ok(())
@@ -128,7 +148,11 @@ impl Script<'_> {
     }
 
     fn execute(&self, sql: &str, has_keys: bool) -> Result<()> {
-        // The pragma does nothing within a transaction.
+        // Unless the script has asked for keys, children may come before their parents. The check
+        // at the end covers all rows.
+        let defers = self.wants_deferral || self.wants_keys != Some(true);
+        self.db.execute_batch(&format!("PRAGMA defer_foreign_keys = {defers}"))?;
+        // This pragma does nothing within a transaction.
         self.db.set_db_config(FOREIGN_KEYS, has_keys)?;
         self.guards.around(Author::Script, || {
             let mut statement = self.db.prepare(sql)?;
@@ -158,15 +182,17 @@ fn pragma(tokens: &[String]) -> Step {
     let tokens = Vec::from_iter(tokens.iter().map(|it| it.trim_matches('\'')));
     let ([_, _, ".", rest @ ..] | [_, rest @ ..]) = &tokens[..] else { return Step::Other };
     match rest {
-        ["foreign_keys"] => Step::Skipped,
-        ["foreign_keys", "=" | "(", value, ..] => {
-            let is_number = value.parse().is_ok_and(|number: u32| number > 0);
-            Step::ForeignKeys(is_number || matches!(*value, "on" | "yes" | "true"))
-        }
+        ["foreign_keys", "=" | "(", value, ..] => Step::ForeignKeys(is_on(value)),
+        ["defer_foreign_keys", "=" | "(", value, ..] => Step::Deferral(is_on(value)),
         [name, "=" | "(", ..] if SETTINGS.contains(name) => Step::Setting,
+        ["foreign_keys" | "defer_foreign_keys", ..] => Step::Skipped,
         [name, ..] if SKIPPED.split(' ').any(|it| it == *name) => Step::Skipped,
         _ => Step::Other,
     }
+}
+
+fn is_on(value: &str) -> bool {
+    matches!(value, "on" | "yes" | "true") || value.parse().is_ok_and(|number: u32| number > 0)
 }
 
 /// SQLite tests the `CHECK` of a new column in another way, which uses the guarded functions.

@@ -5,9 +5,12 @@ use std::ops::Range;
 /// Longest part of a statement that an error shows, in bytes.
 const SHOWN_BYTES: usize = 200;
 
-/// One statement of a script, without the comments around it and without its semicolon.
+/// One statement of a script.
 pub(crate) struct Statement<'a> {
+    /// Its text without the comments around it, and without its semicolon.
     pub(crate) sql: &'a str,
+    /// All that SQLite would read as part of it. A last comment can become part of the schema.
+    pub(crate) whole: &'a str,
     /// The script up to the statement.
     before: &'a str,
 }
@@ -35,6 +38,7 @@ pub(crate) fn statements(script: &str) -> impl Iterator<Item = Statement<'_>> {
         let is_trigger = is_trigger(&script[start..]);
 
         let mut end = start;
+        let mut whole = &script[start..];
         let mut depth = 0_usize;
         let mut last_two = ["", ""];
         for span in spans.by_ref() {
@@ -42,7 +46,10 @@ pub(crate) fn statements(script: &str) -> impl Iterator<Item = Statement<'_>> {
             // A trigger has semicolons in its body, and the arguments of a module may have some.
             let has_body_ended = last_two[0] == ";" && last_two[1].eq_ignore_ascii_case("end");
             match token {
-                ";" if depth == 0 && (!is_trigger || has_body_ended) => break,
+                ";" if depth == 0 && (!is_trigger || has_body_ended) => {
+                    whole = &script[start..span.end];
+                    break;
+                }
                 "(" => depth += 1,
                 ")" => depth = depth.saturating_sub(1),
                 _ => {}
@@ -50,7 +57,7 @@ pub(crate) fn statements(script: &str) -> impl Iterator<Item = Statement<'_>> {
             last_two = [last_two[1], token];
             end = span.end;
         }
-        Some(Statement { sql: &script[start..end], before: &script[..start] })
+        Some(Statement { sql: &script[start..end], whole, before: &script[..start] })
     })
 }
 

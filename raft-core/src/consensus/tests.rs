@@ -53,7 +53,9 @@ impl OnDiskStateMachine for Counter {
     ) -> Result<Vec<Bytes>, MachineError> {
         self.count += entries.len() as u64;
         let replies = vec![Bytes::new(); entries.len()];
-        self.records = kept(&records(&replies));
+        let changes = records(&replies);
+        self.records.retain(|(key, _)| changes.iter().all(|(changed, _)| changed != key));
+        self.records.extend(kept(&changes));
         Ok(replies)
     }
 

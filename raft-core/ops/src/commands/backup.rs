@@ -39,7 +39,7 @@ pub struct BackupArgs {
     #[arg(conflicts_with_all = ["file", "limit", "before", "snapshot", "with_log"])]
     scheduled: bool,
     /// Encrypt the backup to these public keys from `age-keygen`, separated by commas, or give
-    /// `none` for a plain one [default: the keys of the running member].
+    /// `none` for a plain one [default: those of the settings, or else of the running member].
     #[arg(long, value_name = "PUBLIC_KEYS")]
     backup_recipients: Vec<String>,
     #[command(flatten)]

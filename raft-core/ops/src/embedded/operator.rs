@@ -31,10 +31,10 @@ use crate::embedded::settings::Settings;
 use crate::embedded::threads::NodeThreads;
 use crate::exit::report;
 use crate::program::Program;
-use crate::sources::Sources;
-use crate::sources::beside::{flags_of, ignoring_flags_of, is_ours};
+use crate::sources::beside::{flags_of, ignoring_flags_of};
 use crate::sources::file::Defaults;
 use crate::sources::variables::warn_of_typos;
+use crate::sources::{Sources, is_ours};
 
 const UNTYPED: &str = "this program cannot print its commands, because it does not call \
                        `Operator::with_protocol`";

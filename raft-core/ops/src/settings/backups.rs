@@ -14,9 +14,9 @@ use crate::program::Program;
 pub struct Backups {
     /// Backups in a directory.
     pub local: Option<BackupSchedule>,
-    /// Backups whose `directory` is an `s3://` URL. Needs `raft-core-ops/s3`.
+    /// Backups whose `directory` is an `s3://` URL. Needs the feature `s3`.
     pub uploads: Option<BackupSchedule>,
-    /// Public keys of age to which backups are encrypted, which needs `raft-core-ops/encryption`.
+    /// Public keys of age to which backups are encrypted, which needs the feature `encryption`.
     /// The first upload to a bucket needs such keys, or the word `none`.
     pub recipients: Vec<String>,
     /// Time between two pieces of the log, if that is archived beside the backups.

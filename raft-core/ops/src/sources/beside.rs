@@ -11,27 +11,29 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, Id};
 use raft_core_base::input::any_case;
 
 use crate::sources::file::Defaults;
-use crate::sources::{IGNORED, Sources};
-
-/// Beginning of the ids of our flags.
-const ID_PREFIX: &str = "raft-core:";
+use crate::sources::{ID_PREFIX, IGNORED, Sources, is_ours};
 
 pub fn flags_of<F: Args>() -> Vec<Arg> {
     F::augment_args(Command::new("")).get_arguments().cloned().collect()
 }
 
 /// Adds the flags of `F` whose names are free.
+///
+/// # Panics
+/// If a flag of the application would hide where the node keeps its data or its backups.
 pub fn add<F: Args>(command: Command) -> Command {
+    for long in ["data-dir", "backup-dir"] {
+        assert!(
+            command.get_arguments().all(|it| is_ours(it) || it.get_long() != Some(long)),
+            "--{long} is a setting of the node; rename your flag, or build the settings in code"
+        );
+    }
+
     let rename = |flag: Arg| {
         let id = format!("{ID_PREFIX}{}", flag.get_long().unwrap_or_default());
         flag.id(id)
     };
     add_if_free(command, flags_of::<F>().into_iter().map(rename).collect())
-}
-
-/// Returns whether a flag has come from [`add`].
-pub fn is_ours(flag: &Arg) -> bool {
-    flag.get_id().as_str().starts_with(ID_PREFIX)
 }
 
 /// Returns the values of the flags that [`add`] has added, with their sources.

@@ -199,6 +199,27 @@ fn a_replayed_cascade_follows_the_rules_under_which_it_was_logged() {
 }
 
 #[test]
+fn a_migration_that_asks_for_keys_is_restricted_by_them() {
+    let mut member = Member::with(&FAMILY.replace("CASCADE", "RESTRICT"));
+    let replace = "DELETE FROM p; INSERT INTO p VALUES (1)";
+    let strict = member.step(migration(2, &format!("PRAGMA foreign_keys = ON; {replace}")));
+    assert_eq!(strict, Err(Sqlite(ffi::SQLITE_CONSTRAINT_TRIGGER)));
+
+    let deferred = format!("PRAGMA foreign_keys = ON; PRAGMA defer_foreign_keys = ON; {replace}");
+    assert_eq!(member.step(migration(2, &deferred)), Err(Migrated));
+}
+
+#[test]
+fn keys_that_are_turned_on_within_a_transaction_stay_off() {
+    let mut member = Member::with(FAMILY);
+    let rebuild = "PRAGMA foreign_keys = OFF; BEGIN; PRAGMA foreign_keys = ON;
+        CREATE TABLE new (id INTEGER PRIMARY KEY); INSERT INTO new SELECT id FROM p; DROP TABLE p;
+        ALTER TABLE new RENAME TO p; COMMIT";
+    assert_eq!(member.step(migration(2, rebuild)), Err(Migrated));
+    assert_eq!(member.ask("SELECT count(*) FROM c"), "1");
+}
+
+#[test]
 fn what_an_old_migration_was_denied_stays_denied() {
     let mut member = Member::with_old(FAMILY);
     let denied = [

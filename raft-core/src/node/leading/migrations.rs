@@ -21,8 +21,8 @@ use crate::types::timers::WakeUp;
 /// Time for which a migration is pending before a member looks for the cause by itself.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// Commands wait during a rehearsal, so a failed one is followed by a pause of this many times its
-/// duration.
+/// Commands wait during a rehearsal, so one that is in vain is followed by a pause of this many
+/// times its duration.
 const PAUSE_FACTOR: u32 = 10;
 
 /// Time between two rounds of asking the members for their releases, so that a series of migrations
@@ -66,8 +66,9 @@ impl Migrations {
         Migrations { machine: machine.clone(), members: members.clone(), asked_at: None }
     }
 
-    /// Fails unless the leader may propose the migration of this version now.
-    pub(super) async fn admit(&mut self, lead: &Lead, version: u32) -> Result<(), Hindrance> {
+    /// Fails unless the leader may propose the migration of this version now. Returns the pause that
+    /// must follow if that proposal is refused.
+    pub(super) async fn admit(&mut self, lead: &Lead, version: u32) -> Result<Duration, Hindrance> {
         let by = lead.forward.engine.not_reading(version);
         if !by.is_empty() {
             return Err(ProposeError::VersionNotReadable { version, by }.into());
@@ -78,8 +79,12 @@ impl Migrations {
             outdated = releases::outdated(lead, &self.members).await;
             self.asked_at = Some(Instant::now());
         }
-        // A new cluster needs only a majority to create its tables.
-        outdated.retain(|id| version > 1 || self.members.registry.reported_release(*id).is_some());
+        // An absent learner must not block the voters, and a new cluster needs only a majority to
+        // create its tables. If such a member does run 0.1.4, it stops at the entry.
+        outdated.retain(|id| {
+            let has_told = self.members.registry.reported_release(*id).is_some();
+            has_told || (version > 1 && lead.forward.engine.has_voter(*id))
+        });
         if !outdated.is_empty() {
             let why = format!(
                 "the members {outdated:?} are not known to run raft-core 0.2.0 or later; start, \
@@ -119,17 +124,21 @@ impl Migrations {
                 continue;
             }
             match self.rehearse().await {
-                Ok(()) => passed = Some(version),
+                Ok(_) => passed = Some(version),
                 Err(hindrance) => sleep(hindrance.pause).await,
             }
         }
     }
 
-    async fn rehearse(&self) -> Result<(), Hindrance> {
+    /// Returns the pause before another rehearsal.
+    async fn rehearse(&self) -> Result<Duration, Hindrance> {
         let began = Instant::now();
         let rehearsed = self.machine.run(|machine| machine.rehearse()).await;
-        let Some(obstacle) = rehearsed.map_err(Hindrance::new)? else { return Ok(()) };
-        Err(Hindrance { pause: began.elapsed() * PAUSE_FACTOR, ..Hindrance::new(obstacle) })
+        let pause = began.elapsed() * PAUSE_FACTOR;
+        match rehearsed.map_err(Hindrance::new)? {
+            Some(obstacle) => Err(Hindrance { pause, ..Hindrance::new(obstacle) }),
+            None => Ok(pause),
+        }
     }
 }
 

@@ -89,11 +89,12 @@ async fn wake(lead: Lead, mut migrations: Migrations, mut wake_ups: WakeUps) {
 }
 
 async fn propose(lead: &Lead, migrations: &mut Migrations, due: &WakeUp) -> Result<(), Hindrance> {
-    if due.is_migration {
-        migrations.admit(lead, due.command.version).await?;
-    }
-    lead.propose(due.command.clone(), PATIENCE).await?;
-    Ok(())
+    let pause = match due.is_migration {
+        true => migrations.admit(lead, due.command.version).await?,
+        false => Duration::ZERO,
+    };
+    let proposed = lead.propose(due.command.clone(), PATIENCE).await;
+    proposed.map(drop).map_err(|error| Hindrance { pause, ..error.into() })
 }
 
 /// Waits until a wake-up is due; `None` once the state machine has ended.

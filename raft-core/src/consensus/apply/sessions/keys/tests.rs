@@ -181,12 +181,12 @@ fn number_first(number: u64) -> ClientId {
 #[test]
 fn a_flood_grows_the_table_and_afterwards_it_gives_its_memory_back_and_keeps_keys_for_a_day() {
     let mut flood = Flood::new();
-    flood.add(98_303, 16, 0);
+    flood.add(122_879, 16, 0);
     assert_eq!(flood.resize(0), 131_072);
     flood.add(1, 16, 0);
     let grown = flood.resize(0);
     assert!(grown > 3000 * 300, "{grown}");
-    flood.add(50_000, 16, 0);
+    flood.add(25_000, 16, 0);
     assert_eq!(flood.resize(299_999), grown);
 
     assert_eq!(flood.resize(300_000), 131_072);
@@ -201,11 +201,11 @@ fn a_flood_grows_the_table_and_afterwards_it_gives_its_memory_back_and_keeps_key
 #[test]
 fn longer_replies_lower_the_size_but_never_below_the_default() {
     let mut flood = Flood::new();
-    flood.add(100_000, 0, 0);
+    flood.add(125_000, 0, 0);
     assert_eq!(flood.resize(0), 1_015_901);
     flood.add(5000, 2048, 0);
     let lower = u64::from(flood.resize(0));
-    let each = 236 + 3 * 5000 * 2048 / 105_000;
+    let each = 236 + 3 * 5000 * 2048 / 130_000;
     assert!((240 << 20..=256 << 20).contains(&(lower * each)), "{lower}");
 
     // Really storing such replies would take 100 MB.
