@@ -61,6 +61,7 @@ pub mod features {}
 /// [diverged-replicas]: crate::guide::operations#diverged-replicas
 /// [evolution]: crate::guide::evolution
 /// [following-the-log]: crate::guide::recipes#following-the-log
+/// [memory-and-disk]: crate::guide::operations#memory-and-disk
 /// [older-releases]: crate::guide::operations#older-releases
 /// [timeouts]: crate::guide::operations#timeouts
 /// [types]: crate::guide::types

@@ -35,7 +35,7 @@ pub(crate) fn verdict(author: Author, asked: &AuthContext<'_>) -> Authorization 
         // It is the only kind of statement that may never end.
         AuthAction::Recursive => author != Author::Statements,
         // Creating any temporary object inserts into the schema of that database.
-        AuthAction::Insert { .. } if asked.database_name == Some("temp") && !is_script => false,
+        AuthAction::Insert { .. } if is_temporary(asked) && !is_script => false,
         AuthAction::Savepoint { savepoint_name: name, .. }
         | AuthAction::Read { table_name: name, .. }
         | AuthAction::Insert { table_name: name }
@@ -48,6 +48,8 @@ pub(crate) fn verdict(author: Author, asked: &AuthContext<'_>) -> Authorization 
                 other => PRAGMAS.contains(&other) || (is_script && SCRIPT_PRAGMAS.contains(&other)),
             }
         }
+        // An AUTOINCREMENT creates it. It could not be dropped, and would hide the real one.
+        AuthAction::CreateTable { table_name: "sqlite_sequence" } if is_temporary(asked) => false,
         AuthAction::CreateTable { table_name: name }
         | AuthAction::CreateVtable { table_name: name, .. }
         | AuthAction::CreateIndex { table_name: name, .. }
@@ -60,8 +62,6 @@ pub(crate) fn verdict(author: Author, asked: &AuthContext<'_>) -> Authorization 
         | AuthAction::DropIndex { table_name: name, .. }
         | AuthAction::DropTrigger { table_name: name, .. }
         | AuthAction::DropView { view_name: name } => is_migration && is_shared(name),
-        // An AUTOINCREMENT creates it. It could not be dropped, and would hide the real one.
-        AuthAction::CreateTempTable { table_name: "sqlite_sequence" } => false,
         AuthAction::CreateTempTable { table_name: name }
         | AuthAction::CreateTempIndex { table_name: name, .. }
         | AuthAction::CreateTempTrigger { table_name: name, .. }
@@ -83,7 +83,7 @@ pub(crate) fn subject(denied: &AuthContext<'_>) -> String {
         AuthAction::Attach { .. } | AuthAction::Detach { .. } => "another database".into(),
         AuthAction::Recursive => "a recursive query".into(),
         AuthAction::Analyze { .. } => "ANALYZE".into(),
-        AuthAction::CreateTempTable { table_name: "sqlite_sequence" } => {
+        AuthAction::CreateTable { table_name: "sqlite_sequence" } if is_temporary(denied) => {
             "AUTOINCREMENT in a temporary table".into()
         }
         AuthAction::Savepoint { savepoint_name: name, .. }
@@ -95,9 +95,13 @@ pub(crate) fn subject(denied: &AuthContext<'_>) -> String {
         {
             format!("the use of {name}")
         }
-        _ if denied.database_name == Some("temp") => "a temporary object".into(),
+        _ if is_temporary(denied) => "a temporary object".into(),
         _ => "this change of the schema".into(),
     }
+}
+
+fn is_temporary(asked: &AuthContext<'_>) -> bool {
+    asked.database_name == Some("temp")
 }
 
 fn is_shared(name: &str) -> bool {

@@ -1,7 +1,8 @@
 //! A replicated database for a program that keeps its SQL.
 //!
-//! `service.rs` starts a member, and `handle.rs` takes the program's calls. `statement.rs` turns each
-//! into a command of the one ready-made machine in `machine.rs`, and `rows.rs` converts the replies.
+//! `service.rs` starts a member, and `handle.rs` takes the program's calls. `statement.rs` turns
+//! each into a command of the one ready-made machine in `machine.rs`, and `rows.rs` converts the
+//! replies.
 
 pub(crate) mod handle;
 pub(crate) mod machine;

@@ -169,8 +169,9 @@ impl Guards {
         Ok(())
     }
 
-    /// Keeps a command's write to FTS5 from affecting later commands. Once a transaction has written
-    /// to such a table, each `ROLLBACK TO` in it aborts the open queries of its `fts5vocab`.
+    /// Keeps a command's write to FTS5 from affecting later commands. Once a transaction has
+    /// written to such a table, each `ROLLBACK TO` in it aborts the open queries of its
+    /// `fts5vocab`.
     pub(crate) fn end_command(&self, db: &Connection) -> Result<()> {
         let watch = self.watch();
         if !(watch.traits.has_vocabulary && watch.writes_virtual_table) {
@@ -218,7 +219,9 @@ impl Guards {
         db.create_scalar_function(limits::COUNTER, -1, flags, move |call| {
             let rows = !call.is_empty() && call.get::<bool>(0)?;
             let bytes = (1..call.len()).map(|nth| limits::size(call.get_raw(nth))).sum();
-            it.watch().changes.add(rows.into(), bytes).map(|()| 0)
+            let counted = it.watch().changes.add(rows.into(), bytes);
+            // The error of a function loses its code.
+            counted.map(|()| 0).inspect_err(|_| it.note(Rejected::Sqlite(ffi::SQLITE_TOOBIG)))
         })
     }
 

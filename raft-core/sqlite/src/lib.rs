@@ -14,7 +14,8 @@
 //!
 //! `image.rs` writes and loads snapshots. `plain.rs` uses them for import and export, after the
 //! checks of `source.rs`. `node.rs` is the handle of a running member, and `pool.rs` runs its
-//! reads. The thread of `upkeep.rs` keeps the WAL short, for which it holds reads back at `gate.rs`.
+//! reads. The thread of `upkeep.rs` keeps the WAL short, for which it holds reads back at
+//! `gate.rs`.
 //!
 //! `database.rs` is a ready-made machine on top of all that, and `limits.rs` bounds its commands.
 

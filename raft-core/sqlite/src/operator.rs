@@ -20,9 +20,9 @@ use crate::database::machine::Statements;
 use crate::database::service::Service;
 use crate::store::Store;
 
-/// The operator's commands, as a clap subcommand. They are those of every cluster, such as `status`,
-/// `backup` and `log`, and also `query`, `execute`, `import` and `export`. Later releases add more,
-/// so give them a subcommand of their own.
+/// The operator's commands, as a clap subcommand. They are those of every cluster, such as
+/// `status`, `backup` and `log`, and also `query`, `execute`, `import` and `export`. Later releases
+/// add more, so give them a subcommand of their own.
 #[derive(Debug)]
 pub struct Command(Choice);
 
@@ -64,8 +64,8 @@ enum Choice {
 }
 
 impl Service {
-    /// Starts a node on the database at `path`. It forms or joins its cluster in the background, and
-    /// calls wait for that. [`Running::node`] is the [`Database`].
+    /// Starts a node on the database at `path`. It forms or joins its cluster in the background,
+    /// and calls wait for that. [`Running::node`] is the [`Database`].
     ///
     /// # Errors
     /// If the settings are wrong, before any data is changed, and as [`Store::start`].

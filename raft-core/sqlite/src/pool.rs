@@ -1,8 +1,8 @@
 //! Runs reads on blocking threads, each with a connection that is kept for the next.
 //!
 //! Reads wait in one line. A worker takes one at a time, and keeps its transaction for all that
-//! had arrived when it began. While any read waits, one further worker is on its way, so a slow read
-//! holds up no other.
+//! had arrived when it began. While any read waits, one further worker is on its way, so a slow
+//! read holds up no other.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};

@@ -131,8 +131,8 @@ pub(crate) fn lock(db: &Connection) -> Result<()> {
     keep_rowids(db).map(drop)
 }
 
-/// Gives an empty index to each table whose rows a `VACUUM` would renumber, which it does unless the
-/// table has a key or an index. Returns whether there was such a table.
+/// Gives an empty index to each table whose rows a `VACUUM` would renumber, which it does unless
+/// the table has a key or an index. Returns whether there was such a table.
 ///
 /// After a rollback, 0.1.4 takes these for indexes of the service, so they must not change its
 /// migrations. That is why their names are not reserved ones. And each has an expression of its

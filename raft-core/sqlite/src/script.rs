@@ -107,7 +107,8 @@ impl Script<'_> {
                 db.execute_batch("ROLLBACK TO _raft_script; RELEASE _raft_script")
             }
             Step::Rollback => Err(failure(ffi::SQLITE_ERROR, "no transaction is active")),
-            // SQLite ignores the pragma there. Obeying `OFF` deletes nothing, but obeying `ON` could.
+            // SQLite ignores the pragma there. Obeying `OFF` deletes nothing, but obeying `ON`
+            // could.
             Step::ForeignKeys(true) if self.is_in_transaction => {
                 self.wants_keys = self.keys_at_begin;
                 Ok(())
@@ -128,8 +129,8 @@ impl Script<'_> {
             }
             Step::UnguardedCheck => {
                 self.guards.note(Rejected::Unsupported);
-                let why = "SQLite would test this constraint with each member's own clock or random \
-                           values; create a new table that has it, and copy the rows";
+                let why = "SQLite would test this constraint with each member's own clock or \
+                           random values; create a new table that has it, and copy the rows";
                 Err(failure(ffi::SQLITE_ERROR, why))
             }
             // With keys, the usual way to rebuild a table would delete its children.
@@ -137,8 +138,8 @@ impl Script<'_> {
         }
     }
 
-    /// Returns whether a write has foreign keys if the script does not mention them. It cannot while
-    /// a parent table is missing, as in the middle of a rebuild.
+    /// Returns whether a write has foreign keys if the script does not mention them. It cannot
+    /// while a parent table is missing, as in the middle of a rebuild.
     fn can_have_keys(&self, sql: &str) -> Result<bool> {
         self.db.set_db_config(FOREIGN_KEYS, self.has_keys)?;
         match self.guards.around(Author::Script, || self.db.prepare(sql)) {

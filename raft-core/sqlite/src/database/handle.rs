@@ -27,8 +27,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// A write takes its parameters at once, so that its future borrows none of them.
 type Write<'a, T> = Pin<Box<dyn Future<Output = Result<T, Error>> + Send + 'a>>;
 
-/// A replicated database that takes SQL, from a [`Service`](crate::Service). Cheap to clone. The node
-/// halts when the last handle is dropped.
+/// A replicated database that takes SQL, from a [`Service`](crate::Service). Cheap to clone. The
+/// node halts when the last handle is dropped.
 ///
 /// Every call works on any member. A write returns once it is on the disks of a majority. It is
 /// applied once, even if the handle has to send it again to a new leader.

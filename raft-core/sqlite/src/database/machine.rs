@@ -120,7 +120,8 @@ fn transact(db: &Connection, calls: &[Call]) -> Result<Reply> {
     Ok(Reply::Committed(effects))
 }
 
-/// Also returns the number of rows that the statement has changed, or has returned if it is a query.
+/// Also returns the number of rows that the statement has changed, or has returned if it is a
+/// query.
 fn run(db: &Connection, call: &Call, earlier: &[Effect], room: &mut u64) -> Result<(Effect, u64)> {
     let mut statement = db.prepare_cached(&call.sql)?;
     if statement.parameter_count() != call.parameters.len() {

@@ -33,9 +33,9 @@ pub struct Service {
 }
 
 impl Service {
-    /// Takes the name of the program, and the SQL of its [migrations](crate#migrations). The name has
-    /// lower-case letters, digits and dashes. It prefixes the environment variables and the backups,
-    /// and the certificates contain it, so do not change it in a later release.
+    /// Takes the name of the program, and the SQL of its [migrations](crate#migrations). The name
+    /// has lower-case letters, digits and dashes. It prefixes the environment variables and the
+    /// backups, and the certificates contain it, so do not change it in a later release.
     ///
     /// # Panics
     /// If there is no migration.
@@ -66,15 +66,15 @@ impl Service {
         self
     }
 
-    /// Declares intended edits of migrations that have been applied. A node refuses a build with any
-    /// other edit, and its error has the text to add here.
+    /// Declares intended edits of migrations that have been applied. A node refuses a build with
+    /// any other edit, and its error has the text to add here.
     pub const fn edited_migrations(mut self, edits: &'static [&'static str]) -> Service {
         self.definition.edited_migrations = edits;
         self
     }
 
-    /// Starts a bare node on the database at `path`, like [`Store::start`]. Only members can call it,
-    /// because a command can read and change every table.
+    /// Starts a bare node on the database at `path`, like [`Store::start`]. Only members can call
+    /// it, because a command can read and change every table.
     pub async fn start_node(
         self,
         builder: NodeBuilder,
@@ -83,8 +83,8 @@ impl Service {
         Ok(Database::new(self.start_store(builder, path.as_ref()).await?, None))
     }
 
-    /// Starts a cluster of one member in a temporary directory, for tests. It has had all migrations
-    /// when this returns, and is deleted with its last handle.
+    /// Starts a cluster of one member in a temporary directory, for tests. It has had all
+    /// migrations when this returns, and is deleted with its last handle.
     pub async fn temporary(self) -> Result<Database, StartError> {
         let scratch = tempfile::tempdir().map_err(MachineError::from)?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(MachineError::from)?;

@@ -43,9 +43,9 @@ impl Statement {
     }
 }
 
-/// A parameter that stands for a value in the first row that an earlier statement of the same transaction returns.
-/// Statements and columns count from 0. Without such a row, the transaction is undone with
-/// [`Error::UnexpectedRows`](crate::Error::UnexpectedRows).
+/// A parameter that stands for a value in the first row that an earlier statement of the same
+/// transaction returns. Statements and columns count from 0. Without such a row, the transaction is
+/// undone with [`Error::UnexpectedRows`](crate::Error::UnexpectedRows).
 #[must_use]
 pub fn returned(statement: u32, column: u32) -> impl ToSql + Clone + Send + Sync {
     // The trait differs between the versions of rusqlite, so no type of this crate can have it.

@@ -66,13 +66,10 @@ impl Migrations {
         Migrations { machine: machine.clone(), members: members.clone(), asked_at: None }
     }
 
-    /// Fails unless the leader may propose the migration of this version now. Returns the pause that
-    /// must follow if that proposal is refused.
+    /// Fails unless the leader may propose the migration of this version now. Returns the pause
+    /// that must follow if that proposal is refused.
     pub(super) async fn admit(&mut self, lead: &Lead, version: u32) -> Result<Duration, Hindrance> {
-        let by = lead.forward.engine.not_reading(version);
-        if !by.is_empty() {
-            return Err(ProposeError::VersionNotReadable { version, by }.into());
-        }
+        self.check_voters(lead, version)?;
 
         let mut outdated = releases::last_known_outdated(lead, &self.members);
         if self.asked_at.is_none_or(|at| at.elapsed() > ASKING_PAUSE) {
@@ -94,7 +91,29 @@ impl Migrations {
         }
 
         // This comes last, so that few commands can change the data before the proposal.
-        self.rehearse().await
+        let pause = self.rehearse().await?;
+        // A voter may have gone back to the previous build, to correct the data that has now
+        // passed.
+        self.check_voters(lead, version).map(|()| pause)
+    }
+
+    /// A voter's hello tells of a rollback before its record in the membership does.
+    fn check_voters(&self, lead: &Lead, version: u32) -> Result<(), Hindrance> {
+        let engine = &lead.forward.engine;
+        let recorded = engine.not_reading(version);
+        let has_gone_back = |id: &NodeId| {
+            let reported = self.members.registry.reported_version(*id);
+            engine.has_voter(*id) && reported.is_some_and(|it| it.max(1) < version)
+        };
+
+        let mut by = engine.other_members();
+        by.retain(|id| has_gone_back(id) && !recorded.contains(id));
+        by.extend(recorded);
+        if by.is_empty() {
+            Ok(())
+        } else {
+            Err(ProposeError::VersionNotReadable { version, by }.into())
+        }
     }
 
     /// Lets a member find out why a migration stays pending, and when its failure is mended. Its

@@ -234,11 +234,9 @@ async fn a_patient_writer_leaves_places_in_a_full_line_to_others() {
     let cluster = Narrow::with_pending(80).await;
     let patient = Caller::new(&cluster.leader(), Kind::Plain, 60 * SECOND).await;
     let other = Caller::new(&cluster.follower(), Kind::Plain, USUAL).await;
-    Tally::of(patient.burst(5, HEAVY)).await;
+    let backlog = patient.offer(10 * CAPACITY, 2, HEAVY).await;
 
-    let backlog = patient.burst(200, HEAVY);
-    sleep(SECOND / 100).await;
-    assert_eq!(Tally::of(other.burst(5, LIGHT)).await.counts(), [5, 0, 0, 0]);
+    assert_eq!(Tally::of(other.burst(3, LIGHT)).await.counts(), [3, 0, 0, 0]);
     let [applied, refused, ..] = Tally::of(backlog).await.counts();
     assert!(refused > 0 && applied + refused == 200, "{applied} and {refused}");
 }

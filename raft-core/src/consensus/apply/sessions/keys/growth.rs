@@ -62,7 +62,8 @@ pub(crate) fn is_grown(KeyLimits { keys, keep_seconds }: KeyLimits) -> bool {
 impl Keys {
     /// Returns `None` if an operator has set the limits, or if the default ones suffice.
     pub(crate) fn usage(&self, log_time_ms: u64) -> Option<Usage> {
-        // A grown table drops older keys that the default one keeps, so that grows at the last moment.
+        // A grown table drops older keys that the default one keeps, so that grows at the last
+        // moment.
         let scarce_until = match self.limits == DEFAULT_LIMITS {
             true => self.young_until(DEFAULT_LIMITS.keys - DEFAULT_LIMITS.keys / 16),
             false => self.scarce_until(),
