@@ -210,8 +210,9 @@ impl Writer {
             self.guards.study(&db)?;
         }
 
-        // A migration, and the study itself, may be rolled back with this attempt.
-        self.is_stale |= may_migrate;
+        // A migration, and the study itself, may be rolled back with this attempt. So may the rows
+        // that a table has read after `Guards::end_command`, and it would not be told.
+        self.is_stale |= may_migrate || self.guards.watch().traits.has_vocabulary;
         Ok(Batch { db, guards: &self.guards, migrated: self.state.migrated, findings })
     }
 }

@@ -356,6 +356,22 @@ fn the_first_command_after_a_restart_or_a_restore_reads_a_vocabulary() {
 }
 
 #[test]
+fn a_batch_that_is_rolled_back_leaves_no_trace_in_a_table_with_a_vocabulary() {
+    let mut member = Member::with(
+        "CREATE VIRTUAL TABLE docs USING fts5(body); CREATE TABLE once (n UNIQUE);
+         CREATE VIRTUAL TABLE words USING fts5vocab(docs, 'row'); INSERT INTO once VALUES (1)",
+    );
+    let search = sql("SELECT count(*) FROM docs WHERE docs MATCH 'fox'");
+    let outcomes = member.batch(&[
+        search.clone(),
+        sql("INSERT INTO docs VALUES ('fox')"),
+        search,
+        sql("INSERT OR ROLLBACK INTO once VALUES (1)"),
+    ]);
+    assert_eq!(outcomes[..3], ["0", "", "1"].map(|it| Ok(it.to_owned())));
+}
+
+#[test]
 fn a_loop_over_a_vocabulary_has_one_outcome_whatever_its_batch_has_written() {
     let write = sql("INSERT INTO docs VALUES ('cat')");
     let undo = "SAVEPOINT one; INSERT INTO hints VALUES ($); ROLLBACK TO one; RELEASE one";
