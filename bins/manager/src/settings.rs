@@ -270,7 +270,8 @@ mod tests {
         let line = Vec::from_iter(line.split_whitespace().map(OsString::from));
         let command =
             Command::new("test").subcommand(Settings::augment_args(Command::new("serve")));
-        let found = sources::parse(command, PREFIX, &line)?;
+        // No variable of the machine has this prefix.
+        let found = sources::parse(command, "settings-test", &line)?;
         Ok(Settings::from_arg_matches(found.subcommand_matches("serve").unwrap())?)
     }
 

@@ -150,7 +150,7 @@ mod tests {
     use raft_core_ops::internal::sources;
 
     use super::*;
-    use crate::settings::{PREFIX, Settings};
+    use crate::settings::Settings;
 
     #[test]
     fn an_authority_alone_names_the_manager_on_this_machine() {
@@ -159,7 +159,7 @@ mod tests {
                 .subcommand(Settings::augment_args(Command::new("serve")))
                 .subcommand(HealthArgs::augment_args(Command::new("health")));
             let line = Vec::from_iter(line.split(' ').map(OsString::from));
-            let found = sources::parse(command, PREFIX, &line).unwrap();
+            let found = sources::parse(command, "status-test", &line).unwrap();
             names_only_authority(found.subcommand_matches("health").unwrap())
         };
         assert!(asks_network("health --ca ca.pem"));
