@@ -70,7 +70,7 @@ pub(crate) fn definition(application: &dyn Application) -> clap::Command {
         let serve = application.add_flags(serve.next_help_heading("Application"));
         let serve = beside::add::<Settings>(serve).about(SERVE).long_about(None);
         serve.mut_args(|flag| {
-            if beside::is_ours(&flag) && flag.get_long() == Some("dev") {
+            if sources::is_ours(&flag) && flag.get_long() == Some("dev") {
                 flag.help(DEV)
             } else {
                 flag
@@ -100,7 +100,7 @@ pub(crate) fn definition(application: &dyn Application) -> clap::Command {
 /// nodes needs `--server-name` in any case.
 fn make_way(serve: &clap::Command, flag: Arg) -> Arg {
     let long = flag.get_long().unwrap_or_default().to_owned();
-    let mut own = serve.get_arguments().filter(|it| !beside::is_ours(it));
+    let mut own = serve.get_arguments().filter(|it| !sources::is_ours(it));
     let is_taken = own.any(|it| it.get_long() == Some(&long));
     let is_setting =
         || beside::flags_of::<Settings>().iter().any(|it| it.get_id() == flag.get_id());

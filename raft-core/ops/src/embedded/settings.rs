@@ -8,6 +8,7 @@ use clap::{Arg, ArgGroup, ArgMatches, Args, Command, FromArgMatches, Id};
 use crate::embedded::flags::ClusterFlags;
 use crate::exit::WrongSettings;
 use crate::sources::file::{Defaults, check, setting_named};
+use crate::sources::is_ours;
 use crate::sources::{Sources, beside};
 
 /// Id of the group of these flags, by which clap fills an `Option<Settings>`.
@@ -73,7 +74,7 @@ impl Args for Settings {
     }
 
     fn augment_args(command: Command) -> Command {
-        let join = |flag: Arg| if beside::is_ours(&flag) { flag.group(GROUP) } else { flag };
+        let join = |flag: Arg| if is_ours(&flag) { flag.group(GROUP) } else { flag };
         beside::add::<ClusterFlags>(command.group(ArgGroup::new(GROUP).multiple(true)))
             .mut_args(join)
     }
