@@ -34,6 +34,7 @@ pub const MANAGER: Particulars = Particulars {
         within minutes of being online, which may take weeks for all of them; those that miss it \
         need the file by hand.",
     voters_label: "voters    ",
+    applied_column: 10,
     status_lines: overview::lines,
     status_json: overview::add_to_json,
 };

@@ -27,6 +27,8 @@ pub struct Particulars {
     pub after_new_authority: &'static str,
     /// Beginning of the line about the voters in `status`, for which scripts wait.
     pub voters_label: &'static str,
+    /// Place of `APPLIED` in `status`, from 0. Scripts count on the columns of each program.
+    pub applied_column: usize,
     /// Returns further lines of `status`.
     pub status_lines: fn(&ClusterStatus) -> Vec<String>,
     /// Adds to the object of `status --json`.

@@ -29,7 +29,7 @@ const WATCH_PAUSE: Duration = Duration::from_secs(2);
 
 const SECONDS_PER_DAY: u64 = 86_400;
 
-/// The columns after that of the name. Scripts count on the first two.
+/// The columns after that of the name. The last one moves to [`Particulars::applied_column`].
 const COLUMNS: [&str; 10] = [
     "ROLE",
     "BEHIND",
@@ -173,6 +173,7 @@ fn print(of: &Particulars, cluster: &ClusterStatus) {
     head.extend(COLUMNS.map(String::from));
     let mut rows = vec![head];
     rows.extend(cluster.members.iter().map(|member| row(cluster, member)));
+    rows.iter_mut().for_each(|row| row[of.applied_column..].rotate_right(1));
     table(&rows);
 
     if cluster.cluster_id.is_empty() {

@@ -26,6 +26,7 @@ pub fn of(program: Program, content: ReadContent) -> Particulars {
         after_restore: None,
         after_new_authority: "Give it to all clients too.",
         voters_label: "voters: ",
+        applied_column: 2,
         status_lines: |_| Vec::new(),
         status_json: |_, _| {},
     }

@@ -180,5 +180,9 @@ fn status_shows_the_disk_and_the_certificate_and_can_watch() {
 
         let watching = site.start(1, site.command("status --watch"));
         eventually("a second look", || watching.log().matches("CERTIFICATE").nth(1).map(drop));
+
+        let shown = watching.log().split_whitespace().collect::<Vec<_>>().join(" ");
+        let released = ["NODE ROLE APPLIED BEHIND VERSION", "MANAGER ROLE BEHIND VERSION FREE"];
+        assert!(released.iter().any(|columns| shown.contains(columns)), "{shown}");
     });
 }
