@@ -162,6 +162,7 @@ impl Pool {
     }
 
     /// Returns the reader if it is fit for another read.
+    #[allow(unused_mut, reason = "newer versions of rusqlite need it")]
     fn serve(&self, reader: Option<Reader>, read: Read) -> Option<Reader> {
         let (mut reader, state) = match self.view_for(reader, read.arrival) {
             Ok(opened) => opened,

@@ -4,7 +4,8 @@ use raft_core_sqlite::Rejected::{self, *};
 use rusqlite::ffi;
 
 use crate::script::{
-    Command, Member, Outcome, Step, careless, each, migration, old_migration, query, sql, try_each,
+    Command, LOCKED_VTAB, Member, Outcome, Step, careless, each, migration, old_migration, query,
+    sql, try_each,
 };
 
 const HIGHEST: i64 = i64::MAX;
@@ -301,8 +302,8 @@ fn a_write_to_an_r_tree_that_is_being_read_rejects_only_its_command() {
         (clear.clone(), done()),
         (book(1, 5), done()),
         (book(10, 20), done()),
-        (book(2, 4), Err(Sqlite(ffi::SQLITE_LOCKED_VTAB))),
-        (clear, Err(Sqlite(ffi::SQLITE_LOCKED_VTAB))),
+        (book(2, 4), Err(Sqlite(LOCKED_VTAB))),
+        (clear, Err(Sqlite(LOCKED_VTAB))),
         (book(6, 8), done()),
         (sql("SELECT count(*) FROM bookings JOIN spans USING (id)"), Ok("3".into())),
     ];

@@ -77,7 +77,9 @@ fn open(path: &Path) -> Connection {
 }
 
 fn rejection(error: &rusqlite::Error) -> Rejected {
-    Rejected::Sqlite(error.sqlite_extended_error_code().unwrap_or(ffi::SQLITE_ERROR))
+    Rejected::Sqlite(
+        error.sqlite_error().map(|it| it.extended_code.into()).unwrap_or(ffi::SQLITE_ERROR),
+    )
 }
 
 /// Returns the names of a service's objects, and the rows of its tables with their rowids. The

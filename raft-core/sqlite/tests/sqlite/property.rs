@@ -21,7 +21,7 @@ use rusqlite::ffi;
 
 use crate::oracle::{Oracle, rows};
 use crate::property::author::Author;
-use crate::script::{Member, Outcome, Script, Step, query, reopen};
+use crate::script::{LOCKED_VTAB, Member, Outcome, Script, Step, query, reopen};
 
 const STEPS: usize = 48;
 const BATCH_STEPS_MAX: u64 = 16;
@@ -186,7 +186,7 @@ fn members_equal_plain_sqlite_across_batches_restarts_restores_and_maintenance()
 #[ignore = "takes minutes: .ci/run sqlite"]
 fn members_equal_plain_sqlite_for_many_seeds() {
     let all = check_seeds(300);
-    let codes = [ffi::SQLITE_LOCKED_VTAB, ffi::SQLITE_BUSY, ffi::SQLITE_CONSTRAINT_FOREIGNKEY];
+    let codes = [LOCKED_VTAB, ffi::SQLITE_BUSY, ffi::SQLITE_CONSTRAINT_FOREIGNKEY];
     for reason in codes.map(Rejected::Sqlite).into_iter().chain([Rejected::RolledBack]) {
         assert!(all.contains(&Err(reason)), "no step has given {reason:?}");
     }

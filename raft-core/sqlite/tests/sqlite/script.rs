@@ -15,6 +15,9 @@ use tempfile::TempDir;
 /// 2001-09-09 01:46:40.123. Each entry is a day later than the one before.
 const EPOCH_MS: u64 = 1_000_000_000_123;
 
+/// The bindings for the SQLite of a system lack the newer codes.
+pub(crate) const LOCKED_VTAB: i32 = ffi::SQLITE_LOCKED | 2 << 8;
+
 pub(crate) struct Script;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
