@@ -4,9 +4,12 @@
 
 single=$deploy/stack-single.yml
 
+# Deploys a new stack, and saves the name of its file as up.sh does. A rollout refuses a stack without settings.
+install_stack() { TELEGRAPH_STACK_FILE=${1##*/} deploy "$1"; }
+
 # Brings up five managers, unless they are there.
 up() {
-  has_voters 5 2>/dev/null || deploy "$single"
+  has_voters 5 2>/dev/null || install_stack "$single"
   wait_until "five voters" has_voters 5
   [[ -e $TELEGRAPH_CERTS/ca.key.roster ]] || mend_roster 5
 }

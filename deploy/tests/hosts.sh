@@ -127,7 +127,7 @@ register_at() {
 
 # Brings up five managers, unless they are there.
 up_in_zones() {
-  has_voters 5 2>/dev/null || deploy "$deploy/stack.yml"
+  has_voters 5 2>/dev/null || install_stack "$deploy/stack.yml"
   wait_until "five voters" has_voters 5
 }
 
@@ -178,7 +178,7 @@ up_in_three_zones() {
     wait_until "the containers of host $host to end" has_none "$host"
     DOCKER_HOST=unix://$lab/$host/docker.sock remove volume "$of_stack"
   done
-  deploy "$deploy/stack-three-zones.yml"
+  install_stack "$deploy/stack-three-zones.yml"
   wait_until "five voters" has_voters 5
 }
 
