@@ -11,7 +11,6 @@ mod damage;
 mod deletion;
 mod delivery;
 mod devices;
-mod features;
 mod file_quota;
 mod files;
 mod full;

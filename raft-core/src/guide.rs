@@ -15,8 +15,8 @@
 //!
 //! # Other documents
 //!
-//! The repository has the runbook in `docs/operating/runbook.md`, the upgrade notes in
-//! `docs/operating/upgrading.md`, and the index of tests in `raft-core/tests/README.md`.
+//! The repository has the runbook in `docs/operating/runbook.md`, and the upgrade notes in
+//! `docs/operating/upgrading.md`.
 
 // The pages are also read as Markdown, so each ends with link definitions that lead to files. The
 // first definition of a label wins, so in rustdoc the definitions below replace them.
@@ -42,7 +42,6 @@ pub mod evolution {}
 /// [certificates]: crate::guide::operations#certificates
 /// [evolution]: crate::guide::evolution
 /// [following-the-log]: crate::guide::recipes#following-the-log
-/// [index of tests]: crate::guide#other-documents
 /// [log-time]: crate::guide::guarantees#log-time
 /// [many-operations-in-one-entry]: crate::guide::recipes#many-operations-in-one-entry
 /// [monitoring]: crate::guide::operations#monitoring

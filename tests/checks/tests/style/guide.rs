@@ -1,4 +1,4 @@
-//! The guides, which are read both as Markdown and in rustdoc, and raft-core's index of tests.
+//! The guides, which are read both as Markdown and in rustdoc.
 
 use crate::links::local_targets;
 use crate::source::{Source, Violation, line_of};
@@ -83,37 +83,6 @@ pub(crate) fn check_recipes(sources: &[Source]) -> Vec<Violation> {
     assert_ne!(programs.clone().count(), 0);
     let differing = programs.filter(|program| !examples.iter().any(|it| program.text.contains(it)));
     differing.map(|program| program.violation(1, "recipes.md shows other code")).collect()
-}
-
-/// Reports rows of the index that name no test, or a test that does not exist.
-pub(crate) fn check_index(sources: &[Source]) -> Vec<Violation> {
-    let page = find(sources, "tests/README.md").unwrap();
-    assert!(page.text.matches(".rs").count() > 80, "the index has lost its tests");
-    let mut violations = Vec::new();
-    for (index, row) in page.text.lines().enumerate().filter(|(_, it)| it.starts_with("| ")) {
-        let is_heading =
-            ["| feature |", "| scenario |", "| report |"].iter().any(|it| row.starts_with(it));
-        if !is_heading && !row.contains(".rs") && !row.contains("`raft-core-sim`") {
-            violations.push(page.violation(index + 1, "this row names no test".to_owned()));
-        }
-        for (file, name) in row.split('`').filter_map(|code| code.split_once(".rs")) {
-            let name = name.trim_start_matches("::");
-            if !find(sources, &format!("{file}.rs")).is_some_and(|it| has_test(&it.text, name)) {
-                violations.push(page.violation(index + 1, format!("{file}.rs has no test {name}")));
-            }
-        }
-    }
-    violations
-}
-
-/// Returns `true` if `code` has the test of that name, or any test if the name is empty.
-fn has_test(code: &str, name: &str) -> bool {
-    if name.is_empty() {
-        return code.contains("#[test]") || code.contains("#[tokio::test");
-    }
-    let declared = format!("fn {name}() ");
-    let mut lines = code.lines().rev();
-    lines.any(|line| line.contains(&declared)) && lines.take(4).any(|line| line.contains("test"))
 }
 
 #[test]

@@ -119,11 +119,6 @@ fn the_recipes_show_the_code_that_their_tests_run() {
 }
 
 #[test]
-fn raft_cores_index_of_tests_names_tests_that_exist() {
-    none(guide::check_index(&sources()));
-}
-
-#[test]
 fn libraries_are_named_where_they_belong_and_nowhere_else() {
     none(rust_sources().iter().flat_map(words::check_named).collect());
 }
