@@ -322,7 +322,7 @@ stage_swarm_upgrade() {
   timeout --kill-after 60 1500 deploy/test-swarm.sh --programs "$programs" upgrade
 }
 
-# One journey of people on each layout that docs/operating/deploy.md describes.
+# One journey of people on each layout that docs/server/deploy.md describes.
 stage_journey() {
   need_object_store
   docker info >/dev/null 2>&1 || missing "a Docker engine"
@@ -472,7 +472,7 @@ stage_object_store() {
   timeout --kill-after 60 1500 deploy/kubernetes/tests/object-store.sh "${CARGO_TARGET_DIR:-target}/debug"
 }
 
-# The commands of deploy/kubernetes/README.md on one real node, and managers that return from MinIO.
+# The commands of docs/operating/kubernetes.md on one real node, and managers that return from MinIO.
 stage_kubernetes() {
   need_object_store
   [[ -f /sys/fs/cgroup/cpuset/tasks ]] || missing "control groups of version 1"

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # The variables are those of common.sh.
-# Part of common.sh: backups in S3 (docs/operating/backups.md). The setting TELEGRAPH_S3 holds the voters'
+# Part of common.sh: backups in S3 (docs/server/backups.md). The setting TELEGRAPH_S3 holds the voters'
 # AWS variables, separated by spaces. In place of a key, it has the path of a secret.
 
 # Makes secrets of the keys in a file of AWS variables, and prints the value for TELEGRAPH_S3.

@@ -53,7 +53,7 @@ services:
   manager-4: {<<: *manager, hostname: manager-4, volumes: ["data-4:/data", "backups-4:/backups", "socket-4:/socket", "certificates:/certs:ro"]}
   manager-5: {<<: *manager, hostname: manager-5, volumes: ["data-5:/data", "backups-5:/backups", "socket-5:/socket", "certificates:/certs:ro"]}
 
-  # Signs the managers' keys whenever they have changed (docs/operating/roster.md). It asks each
+  # Signs the managers' keys whenever they have changed (docs/server/roster.md). It asks each
   # manager at its socket, so that none speaks for another.
   roster:
     image: telegraph-manager:${TELEGRAPH_TAG:-latest}

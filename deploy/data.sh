@@ -266,7 +266,7 @@ replace_cluster() {
 
 check_all_hosts() {
   [[ -z $absent ]] || refuse "nothing was changed, because these hosts could return with the old cluster: $absent." \
-    "Bring them back, or remove them from the Swarm (docs/operating/swarm.md)"
+    "Bring them back, or remove them from the Swarm (docs/server/swarm.md)"
   [[ -n $shared ]] || tool=$(shared_name telegraph-manager "$tool" "$hosts")
 }
 

@@ -80,7 +80,7 @@ find_homes() {
     if home=$(find_home "$service" "$2"); then
       echo "$service $home"
     elif [[ -z ${is_forced:-} ]]; then
-      refuse "Nothing was changed. The steps are in docs/operating/swarm.md, under \"Voters and their data\"." || return
+      refuse "Nothing was changed. The steps are in docs/server/swarm.md, under \"Voters and their data\"." || return
     fi
   done
 }

@@ -114,7 +114,7 @@ check_zones() {
       echo "warning: zone ${service#*-} has no host. When it has one again, repeat this command" >&2
     else
       refuse "nothing was changed, because zone ${service#*-} has no host. Replace it, or go on without its voters" \
-        "(docs/operating/swarm.md, \"Two hosts\")" || return
+        "(docs/server/swarm.md, \"Two hosts\")" || return
     fi
   done
 }
@@ -197,7 +197,7 @@ check_growth() (
     wanted=TELEGRAPH_REPLICAS_${service//-/_}
     if [[ $service != public ]] && ((${!wanted:-0} < present)); then
       refuse "with $1, --managers $2 leaves ${!wanted:-0} of the $present tasks of '$service', which risks the quorum." \
-        "Give the whole stack file, and shrink the cluster first (docs/operating/swarm.md)" || exit
+        "Give the whole stack file, and shrink the cluster first (docs/server/swarm.md)" || exit
     fi
   done
 )

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # The variables are those of common.sh.
-# Part of common.sh: the roster (docs/operating/roster.md). It is no secret of Swarm, so no manager restarts.
+# Part of common.sh: the roster (docs/server/roster.md). It is no secret of Swarm, so no manager restarts.
 
 # Signs and sets a roster of the present voters. Takes options of `roster sign`, such as --force. Each
 # manager gives a draft on its own host, and so vouches for its own key.
@@ -40,7 +40,7 @@ roster_checksum() {
 offer_roster() {
   step "the roster of their keys"
   renew_roster --unattended ||
-    echo "The roster is unchanged. To renew it (docs/operating/roster.md): source deploy/common.sh; renew_roster" >&2
+    echo "The roster is unchanged. To renew it (docs/server/roster.md): source deploy/common.sh; renew_roster" >&2
 }
 
 # `save_draft FOLDER TASK`

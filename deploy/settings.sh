@@ -67,7 +67,7 @@ check_saved_settings() {
   kept=$(saved_settings) || return
   [[ -n $kept ]] || ! has_stack ||
     refuse "Nothing was changed, because the stack '$stack' has no saved settings, and would get the defaults. If you" \
-      "deploy it from your own file, go on with that (docs/operating/swarm.md, \"Without the scripts\"). Otherwise run" \
+      "deploy it from your own file, go on with that (docs/server/swarm.md, \"Without the scripts\"). Otherwise run" \
       "the up.sh of 0.1.4 once, which saves them."
 }
 

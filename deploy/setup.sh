@@ -83,7 +83,7 @@ is_taken() { grep -qsE "^ *[0-9]+: [0-9A-F]+:$(printf %04X "$1") [0:]+ 0A " /pro
 check_first_run() {
   local number
   ((${port:=8000} != ${relay_port:=7443})) ||
-    fail "manager and relay can share port $port only with two addresses: see docs/operating/deploy.md" 2
+    fail "manager and relay can share port $port only with two addresses: see docs/server/deploy.md" 2
   for number in "$port" "$relay_port"; do
     ! is_taken "$number" || fail "another program listens at port $number"
   done
@@ -335,7 +335,7 @@ done
   fail "--uninstall takes no other argument" 2
 [[ -n $uninstalls ]] || check_arguments
 ((EUID == 0)) || fail "run this as root"
-[[ -d /run/systemd/system ]] || fail "this machine does not run systemd; docs/operating/deploy.md has other ways"
+[[ -d /run/systemd/system ]] || fail "this machine does not run systemd; docs/server/deploy.md has other ways"
 [[ -z $uninstalls ]] || { uninstall; exit; }
 if [[ -n $backup && $backup != s3://* ]]; then
   backup=$(realpath -m -- "$backup")

@@ -5,7 +5,7 @@
 #
 # up.sh adds its settings to this file, and pins each service of voters to the host of its volumes. Deploying
 # the bare file over its stack would undo both. If you edit a `placement`, make sure that only one host fits it.
-# To deploy from a file of your own, see "Without the scripts" in docs/operating/swarm.md.
+# To deploy from a file of your own, see "Without the scripts" in docs/server/swarm.md.
 
 version: "3.8"
 

@@ -14,7 +14,7 @@ has_stack() { ! is_empty service "$of_stack" 2>/dev/null; }
 check_swarm() {
   docker node ls >/dev/null ||
     refuse "run this on a manager of the Swarm, while most of those run. If they are lost for good, follow \"Two hosts\" or" \
-      "\"Replace a host\" in docs/operating/swarm.md"
+      "\"Replace a host\" in docs/server/swarm.md"
 }
 
 # Prints each service with the number of tasks that it should have.

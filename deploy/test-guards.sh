@@ -335,7 +335,7 @@ test_a_rollout_waits_beyond_its_patience_for_a_voter_that_catches_up() {
 
 test_no_probe_that_restarts_a_node_asks_for_its_readiness() {
   local file
-  for file in "$scripts/Dockerfile" "$scripts/../raft-core/host/TUTORIAL.md"; do
+  for file in "$scripts/Dockerfile" "$scripts/../docs/library/tutorial.md"; do
     ends 0 '^"health", "--live"]$' grep --only-matching --max-count 1 '"health".*' "$file"
   done
   # Stacks and Compose keep the check of the image.

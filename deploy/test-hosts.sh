@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Operates Swarms of several Docker engines with the commands of docs/operating/swarm.md. It needs root,
+# Operates Swarms of several Docker engines with the commands of docs/server/swarm.md. It needs root,
 # Docker, iproute2, curl and jq.
 #
 #   deploy/test-hosts.sh PROGRAMS [PART | STEP]...
@@ -8,7 +8,7 @@
 #   two_hosts    five managers on two hosts, each of which is lost and returns; it needs minio
 #   from_file    a stack from a registry and a file, without up.sh; it needs docker-registry
 #   one_host     the stack for one host in a larger Swarm, whose voters have spread over it
-#   tutorial     the stack of raft-core/host/TUTORIAL.md, with the program that TELEGRAPH_SEATS names
+#   tutorial     the stack of docs/library/tutorial.md, with the program that TELEGRAPH_SEATS names
 #
 # PROGRAMS is the directory of the built programs. If TELEGRAPH_NEW_ENGINE names an unpacked Docker Engine 26 or
 # later, one host has containerd's image store. If TELEGRAPH_LAB names a directory, the hosts stay there until
@@ -63,7 +63,7 @@ on() {
 # `page` names another manual.
 manual() {
   local line=$2 pair
-  grep --quiet --fixed-strings -- "$line" "${page:-docs/operating/swarm.md}" || refuse "the manual lacks: $line" || return
+  grep --quiet --fixed-strings -- "$line" "${page:-docs/server/swarm.md}" || refuse "the manual lacks: $line" || return
   for pair in "${@:3}"; do line=${line//"${pair%%=*}"/"${pair#*=}"}; done
   on "$1" "$line"
 }

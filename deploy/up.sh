@@ -7,7 +7,7 @@
 #                [--backup-log-every TIME|off]
 #
 # Creates what is missing: a Swarm, the images, a certificate authority. If there are several hosts,
-# first join them, give them zones (docs/operating/swarm.md), and choose a stack file for them.
+# first join them, give them zones (docs/server/swarm.md), and choose a stack file for them.
 # `deploy/down.sh` removes everything again.
 #
 # --managers      is the number of voters, five at first.
@@ -17,7 +17,7 @@
 #                 7443). With the names of several hosts, every host runs one.
 # --address       is where people reach the published port, for their links; by default at the relays.
 # --backup-url    uploads the scheduled backups, with the AWS variables in the file of --s3.
-# --backup-recipients  encrypts all backups to these public keys (docs/operating/backups.md). An empty
+# --backup-recipients  encrypts all backups to these public keys (docs/server/backups.md). An empty
 #                 bucket needs such keys, or `none` for plain backups.
 # --backup-log-every   archives the log between the backups, so that any moment can be restored.
 # --force         changes all zones at once and without checks, although that may cost the quorum. It
@@ -71,7 +71,7 @@ done
 
 check_tools
 [[ -z ${TELEGRAPH_MANAGER_IMAGE:-} ]] ||
-  echo "warning: TELEGRAPH_MANAGER_IMAGE is ignored. Name a version with TELEGRAPH_TAG, or see \"Without the scripts\" in docs/operating/swarm.md" >&2
+  echo "warning: TELEGRAPH_MANAGER_IMAGE is ignored. Name a version with TELEGRAPH_TAG, or see \"Without the scripts\" in docs/server/swarm.md" >&2
 former_port=$(settings | sed -n 's/^TELEGRAPH_PUBLIC_PORT=//p') || check_swarm
 recall_settings
 for name in TELEGRAPH_BACKUP_{URL,RECIPIENTS,LOG_EVERY}; do [[ ${!name:-} != off ]] || export "$name="; done
@@ -101,7 +101,7 @@ if [[ -n $wanted_managers ]]; then
   check_growth "$stack_file" "$wanted_managers" || exit 2
   voters=$(manager status 2>/dev/null | awk '$1 == "voters" { print $2 + 0 }') || true
   if ((${voters:-0} > wanted_managers)); then
-    echo "the cluster has $voters voters, and could lose its quorum: shrink it first (docs/operating/swarm.md)" >&2
+    echo "the cluster has $voters voters, and could lose its quorum: shrink it first (docs/server/swarm.md)" >&2
     exit 2
   fi
   export TELEGRAPH_VOTERS=$wanted_managers
@@ -135,7 +135,7 @@ offer_roster
 manager status || wait_until "a leader" has_voters '*'
 if has_service manager-c && manager member list |
   awk '$2 == "yes" { all++; zone[substr($1, 1, 9)]++ } END { for (it in zone) if (2 * zone[it] > all) exit; exit 1 }'; then
-  echo "warning: one zone has a majority of the votes, so its loss stops the service. See \"Replace a host\" in docs/operating/swarm.md" >&2
+  echo "warning: one zone has a majority of the votes, so its loss stops the service. See \"Replace a host\" in docs/server/swarm.md" >&2
 fi
 registration=$(given_registration)
 [[ $registration != closed ]] || exit 0

@@ -15,9 +15,9 @@ CORE = "raft-core"
 # The guides that say how to add a dependency, and their modules in rustdoc. The repository has
 # only the checkout's form of them.
 GUIDES = {
-    "raft-core/docs/queries.md": "guide/queries",
-    "raft-core/host/EXISTING.md": "embedded",
-    "raft-core/host/TUTORIAL.md": "tutorial",
+    "docs/library/queries.md": "guide/queries",
+    "docs/library/existing-service.md": "embedded",
+    "docs/library/tutorial.md": "tutorial",
 }
 
 # What the documents say only to the owner of a checkout, and what a package says instead.

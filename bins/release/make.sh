@@ -48,7 +48,7 @@ FILES
     install -D -m 644 peer-messaging/web/assets/icon.svg "$tree/share/icons/hicolor/scalable/apps/$name.svg"
     # Unlike lib, this is also searched below ~/.local.
     install -D -m 644 -t "$tree/share/systemd/user" "deploy/desktop/$name.service"
-    install -m 644 -t "$tree/share/doc/$name" docs/using/staying-online.md
+    install -m 644 -t "$tree/share/doc/$name" docs/messenger/staying-online.md
   fi
 }
 

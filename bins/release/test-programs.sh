@@ -26,7 +26,7 @@ set -E
 chat() {
   local commands
   # shellcheck disable=SC2016 # The backticks are Markdown's.
-  commands=$(sed -n '/^telegraph-manager certs init/,${/^```/q; p}' docs/using/one-machine.md)
+  commands=$(sed -n '/^telegraph-manager certs init/,${/^```/q; p}' docs/messenger/one-machine.md)
   deliver "$1" directly "$commands"
   # Nobody listens at the address that Bob announces.
   deliver "$1" 'through the relay' "$(head -n 1 <<<"$commands")

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks macOS and Windows as far as Linux can. docs/using/install.md says what that shows.
+# Checks macOS and Windows as far as Linux can. docs/messenger/install.md says what that shows.
 #
 #   bins/release/test-systems.sh macos     type-checks all but tests, simulation, benches and SQLite
 #   bins/release/test-systems.sh windows   builds the public crates, and runs them under Wine

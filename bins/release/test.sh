@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the last commit outside the checkout, in each way that docs/using/install.md names, and uses it.
+# Installs the last commit outside the checkout, in each way that docs/messenger/install.md names, and uses it.
 # Needs root, and what make.sh needs. To save a build, the release has the unoptimised programs that
 # `cargo install` has made.
 set -euo pipefail

@@ -126,33 +126,33 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Managers refuse requests because there are too many.
-          runbook: docs/operating/resource-limits.md
+          runbook: docs/server/resource-limits.md
       - alert: RosterOutdated
         expr: max(telegraph_roster_outdated) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Voters or CAs have changed. Run `telegraph-manager roster renew`.
-          runbook: docs/operating/roster.md
+          runbook: docs/server/roster.md
       - alert: TooFewConfirm
         expr: sum(telegraph_roster_confirming) <= max(telegraph_roster_managers > 0) / 2
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: No majority of the roster signs, so first contacts are unconfirmed or refused.
-          runbook: docs/operating/roster.md
+          runbook: docs/server/roster.md
       - alert: KeyLogDiverged
         expr: telegraph_key_log_diverged == 1
         labels: {severity: critical}
         annotations:
           summary: "The key log contradicts what {{ $labels.instance }} has signed. Suspect a break-in."
-          runbook: docs/operating/roster.md
+          runbook: docs/server/roster.md
       - alert: KeyLogHalfFull
         expr: max(telegraph_key_log_entries) > 4194304 / 2
         labels: {severity: warning}
         annotations:
           summary: The key log has half of the entries that clients read.
-          runbook: docs/operating/roster.md
+          runbook: docs/server/roster.md
       # A relay that has ended leaves Docker's DNS, and then has no `up` at all.
       - alert: RelayAway
         expr: count(up{job="relay"} == 0) or max_over_time(sum(up{job="relay"})[1d:1m]) > (sum(up{job="relay"}) or vector(0))
@@ -160,11 +160,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A relay does not answer. People behind routers may not reach each other.
-          runbook: docs/operating/relay.md
+          runbook: docs/server/relay.md
       - alert: RelayNearlyFull
         expr: telegraph_relay_lines / telegraph_relay_lines_limit > 0.9 or telegraph_relay_circuits / telegraph_relay_circuits_limit > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The relay {{ $labels.instance }} is near its limit. Raise that, or add a relay."
-          runbook: docs/operating/relay.md
+          runbook: docs/server/relay.md

@@ -1,4 +1,4 @@
-# One person's client, always online, with its web UI behind Caddy. See docs/using/remote-web-ui.md.
+# One person's client, always online, with its web UI behind Caddy. See docs/messenger/remote-web-ui.md.
 #
 #   cd deploy/telegraph-web
 #   echo TELEGRAPH_WEB_HOST=chat.example.org >.env

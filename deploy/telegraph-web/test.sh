@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows docs/using/remote-web-ui.md with compose.yml: registration, pairing, a message, restarts, revocation,
+# Follows docs/messenger/remote-web-ui.md with compose.yml: registration, pairing, a message, restarts, revocation,
 # further people and a backup. It needs no registry: Caddy's image is made from this machine's `caddy`.
 #
 #   deploy/telegraph-web/test.sh PROGRAMS
@@ -128,7 +128,7 @@ docker volume rm "${name}_profile-bob"
 
 # Runs the manual's block of commands that has a word, for carol.
 follow_manual() {
-  awk -v RS='```' -v word="$1" 'NR % 2 == 0 && index($0, word)' "$deploy/../docs/using/remote-web-ui.md" |
+  awk -v RS='```' -v word="$1" 'NR % 2 == 0 && index($0, word)' "$deploy/../docs/messenger/remote-web-ui.md" |
     sed "1d; s/NAME/carol/g; s/docker compose/${tool[*]}/g" >commands
   grep -q "$1" commands
   bash -e commands

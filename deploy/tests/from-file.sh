@@ -1,12 +1,12 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154,SC2016 # The variables are those of test-hosts.sh, and of the manual's shell.
-# Part of test-hosts.sh: the stack of "Without the scripts" in docs/operating/swarm.md.
+# Part of test-hosts.sh: the stack of "Without the scripts" in docs/server/swarm.md.
 
 image_named() { echo "$(address_of home):5000/telegraph-manager:$1"; }
 
 # Prints a block of commands of that section, for an image: `block_of NUMBER TAG`.
 block_of() {
-  sed -n '/^## Without the scripts/,/^## Images/p' docs/operating/swarm.md |
+  sed -n '/^## Without the scripts/,/^## Images/p' docs/server/swarm.md |
     awk -v wanted="$1" '/^ *```/ { fences++; next } fences == 2 * wanted - 1' | sed "s|IMAGE|$(image_named "$2")|"
 }
 

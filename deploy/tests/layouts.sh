@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # The variables are shared with test-journey.sh and common.sh.
-# The layouts of test-journey.sh, operated as docs/operating says. Each has four functions:
+# The layouts of test-journey.sh, operated as docs/server says. Each has four functions:
 #
 #   NAME_up       starts it with a strict roster. It sets `link` to the first invitation, and either
 #                 `network` to the Docker network of its people or `address` to the one that they dial

@@ -2,7 +2,7 @@
 # shellcheck disable=SC2154,SC2016 # The variables are those of test-hosts.sh, and of the tutorial's lines.
 # Part of test-hosts.sh: the stack of the host's tutorial on three machines. Host a has the project.
 
-tutorial=raft-core/host/TUTORIAL.md
+tutorial=docs/library/tutorial.md
 export SEATS_IMAGE=127.0.0.1:0/seats:1
 
 # Runs a line that the tutorial must have, like `manual`.

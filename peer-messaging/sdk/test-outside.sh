@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the bot as docs/embedding/sdk.md describes, in a project outside the checkout, and tests it. The SDK
+# Builds the bot as docs/messenger/sdk.md describes, in a project outside the checkout, and tests it. The SDK
 # comes from the last commit, without our lock file.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -10,7 +10,7 @@ cp peer-messaging/sdk/examples/echo.rs "$project/src/main.rs"
 {
   printf '[package]\nname = "outside-bot"\nedition = "2024"\n'
   # shellcheck disable=SC2016 # The backticks are Markdown's.
-  sed -n '/^```toml/,/^```/p' docs/embedding/sdk.md | sed "1d; \$d; s|/path/to/telegraph|$PWD|"
+  sed -n '/^```toml/,/^```/p' docs/messenger/sdk.md | sed "1d; \$d; s|/path/to/telegraph|$PWD|"
 } >"$project/Cargo.toml"
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}/outside")
 (cd "$project" && env -u RUSTC_WORKSPACE_WRAPPER cargo build --quiet --target-dir "$target")

@@ -1,6 +1,6 @@
 //! Passes the metrics of a node to the `metrics` crate, and so to the exporter that your program
 //! has installed. Copy this file, and call `publish(&node.metric_families())` before each scrape or
-//! on a timer. "Metrics in your own exporter" in `docs/recipes.md` has the limits.
+//! on a timer. "Metrics in your own exporter" in `docs/library/recipes.md` has the limits.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Follows TUTORIAL.md outside the checkout, with the last commit. It needs the ports 7001 to 7004 and
-# 8000 to 8004, and for `git` a Docker engine without a stack, image or volume named after `seats`.
+# Follows docs/library/tutorial.md outside the checkout, with the last commit. It needs the ports 7001 to 7004
+# and 8000 to 8004, and for `git` a Docker engine without a stack, image or volume named after `seats`.
 #
 #   raft-core/host/test-outside.sh [git] [packages] [callers] [proxy] [floats] [ledger]     all by default
 #   PAGES=DIR raft-core/host/test-outside.sh [clone] [guide]     for the pages of another release
@@ -8,8 +8,8 @@
 # `git` and `packages` name the source of the crates; only `git` goes on to Docker Swarm. `callers` runs
 # a generated Python client through KILLS (50) kills of the leader, and then schemathesis. `proxy`
 # runs Python, Java and Node behind nginx. `floats` builds a service without the workspace's features.
-# `ledger` follows EXISTING.md, and takes its example with ROWS (a million) through the loss of disks.
-# `clone` follows the tutorial with the work tree, and `guide` EXISTING.md with the `ledger` in PATH.
+# `ledger` follows existing-service.md, and takes its example with ROWS (a million) through the loss of disks.
+# `clone` follows the tutorial with the work tree, and `guide` existing-service.md with the `ledger` in PATH.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
@@ -71,7 +71,7 @@ test_git() {
     fail "Docker already has a stack, image or volume named after seats"
   has_stack=yes
   touch patches
-  sed "s|path = \"../telegraph/[^\"]*\"|git = \"file://$root\"|" "$root/raft-core/host/TUTORIAL.md" | follow_tutorial
+  sed "s|path = \"../telegraph/[^\"]*\"|git = \"file://$root\"|" "$root/docs/library/tutorial.md" | follow_tutorial
   local container clusters=()
   for container in $(docker ps --quiet --filter name=seats_node); do
     timeout 60 sh -c "until docker exec $container /seats status --json | grep -q '\"answering\":3'; do sleep 1; done"
@@ -92,13 +92,13 @@ test_packages() {
     tar -xf "$archive" --touch --strip-components 1 -C "$name"
     echo "$name = { path = \"../$name\" }" >>patches
   done
-  sed '/^## .* Docker Swarm/,$d' raft-core-host/TUTORIAL.md | follow_tutorial
+  sed '/^## .* Docker Swarm/,$d' raft-core-host/docs/library/tutorial.md | follow_tutorial
 }
 
 test_clone() {
   ln -s "$root" telegraph
   touch patches
-  sed '/^## .* Docker Swarm/,$d' "$pages/raft-core/host/TUTORIAL.md" | follow_tutorial
+  sed '/^## .* Docker Swarm/,$d' "$pages/docs/library/tutorial.md" | follow_tutorial
 }
 
 test_callers() {
@@ -126,7 +126,7 @@ test_floats() {
   touch patches
   {
     sed -e "s|path = \"../telegraph/[^\"]*\"|git = \"file://$root\"|" -e 's/String/Vec<f64>/' \
-      -e '/^const NAME_BYTES/s/100/1000/' -e '/^curl -s localhost/,$d' "$root/raft-core/host/TUTORIAL.md"
+      -e '/^const NAME_BYTES/s/100/1000/' -e '/^curl -s localhost/,$d' "$root/docs/library/tutorial.md"
     cat <<'BASH'
 floats=$(python3 -c 'import random; print([random.uniform(-180, 180) for _ in range(1000)])')
 curl -sf localhost:8000/v1/commands --json "{\"Buy\": {\"name\": $floats}}"
@@ -142,7 +142,7 @@ test_guide() {
   {
     # shellcheck disable=SC2016 # The inner shell expands it.
     echo 'trap '"'"'kill $(jobs -p) 2>/dev/null || true'"'"' EXIT'
-    awk '/^```/ { inside = $0 == "```sh"; next } inside' "$pages/raft-core/host/EXISTING.md"
+    awk '/^```/ { inside = $0 == "```sh"; next } inside' "$pages/docs/library/existing-service.md"
   } >guide.sh
   (cd guide && timeout 600 bash -e ../guide.sh) | tee guide.log
   [[ $(tail -n 1 guide.log) == 125 ]] || fail "the guide does not end with the restored balance"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Continues the counts of ledger.csv, and brings their tables in docs/contributing/fault-testing.md up to date.
+# Continues the counts of ledger.csv, and brings their tables in docs/internals/fault-testing.md up to date.
 #
 #   continue.sh seeds [N]          simulates the next N seeds (1,000)
 #   continue.sh power-losses [N]   cuts the power of real programs under load N times (100)
@@ -75,7 +75,7 @@ tables() {
       echo ' |'
     done <<<"$layers"
   } >"$output"
-  sed -i -e "/^<!-- counts -->/r $output" -e '/^<!-- counts -->/,/^<!-- end -->/{/^<!--/!d}' docs/contributing/fault-testing.md
+  sed -i -e "/^<!-- counts -->/r $output" -e '/^<!-- counts -->/,/^<!-- end -->/{/^<!--/!d}' docs/internals/fault-testing.md
 }
 
 # Each runs $2 of its kind from seed $1 on, and sets `failed`. A batch that ends before

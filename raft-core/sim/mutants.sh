@@ -6,7 +6,7 @@
 #
 # The parts are log, sessions, apply and outbox. A seed draws the same mutants from the same code.
 # Fails if less than 85 % of a part are killed or hang. Needs Linux and Python 3, and installs
-# cargo-mutants. Works on a copy, which lies in target/mutants with the results. See docs/contributing/fault-testing.md.
+# cargo-mutants. Works on a copy, which lies in target/mutants with the results. See docs/internals/fault-testing.md.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD work=$PWD/target/mutants version=27.1.0

@@ -26,7 +26,7 @@
 //! When a leader is lost, openraft elects another one, with the timeouts in
 //! `config.rs` (of the crate). `status.rs` decides when this node reports that there is no leader.
 //! Commands wait or fail (`proposals.rs`), and reads are tried again (`reads.rs`). "The life of a
-//! leader" in `docs/internals.md` describes all of it.
+//! leader" in `docs/internals/tour.md` describes all of it.
 //!
 //! May use `config`, `error`, `identity`, `membership`, `runtime`, `state_machine`, `storage`,
 //! `telemetry`, `transport`, `types`.

@@ -11,12 +11,12 @@
 //! | [`operations`] | running a cluster, monitoring and recovery |
 //! | [`features`] | what is supported and what is not |
 //! | [`paper`] | differences from the Raft paper, with reasons |
-//! | [`internals`] | a tour of the source |
+//! | [`tour`] | a tour of the source |
 //!
 //! # Other documents
 //!
-//! The repository has the runbook in `docs/operating/runbook.md`, and the upgrade notes in
-//! `docs/operating/upgrading.md`.
+//! The repository has the runbook in `docs/operating/runbook.md`, the upgrade notes in
+//! `docs/operating/upgrading.md`, and the guide to tables on disk in `docs/library/tables.md`.
 
 // The pages are also read as Markdown, so each ends with link definitions that lead to files. The
 // first definition of a label wins, so in rustdoc the definitions below replace them.
@@ -25,7 +25,7 @@
 /// [certificates]: crate::guide::operations#certificates
 /// [membership::Assembly]: crate::membership::Assembly
 ///
-#[doc = include_str!("../docs/cluster.md")]
+#[doc = include_str!("../../docs/library/cluster.md")]
 pub mod cluster {}
 
 /// [diverged-replicas]: crate::guide::operations#diverged-replicas
@@ -33,7 +33,7 @@ pub mod cluster {}
 /// [older-releases]: crate::guide::operations#older-releases
 /// [replacing-a-node]: crate::guide::operations#replacing-a-node
 ///
-#[doc = include_str!("../docs/evolution.md")]
+#[doc = include_str!("../../docs/library/evolution.md")]
 pub mod evolution {}
 
 /// [a-panic-in-apply]: crate::guide::operations#a-panic-in-apply
@@ -52,7 +52,7 @@ pub mod evolution {}
 /// [types]: crate::guide::types
 /// [writes]: crate::guide::guarantees#writes
 ///
-#[doc = include_str!("../docs/features.md")]
+#[doc = include_str!("../../docs/library/features.md")]
 pub mod features {}
 
 /// [a-large-state-in-memory]: crate::guide::recipes#a-large-state-in-memory
@@ -65,11 +65,11 @@ pub mod features {}
 /// [timeouts]: crate::guide::operations#timeouts
 /// [types]: crate::guide::types
 ///
-#[doc = include_str!("../docs/guarantees.md")]
+#[doc = include_str!("../../docs/library/guarantees.md")]
 pub mod guarantees {}
 
-#[doc = include_str!("../docs/internals.md")]
-pub mod internals {}
+#[doc = include_str!("../../docs/internals/tour.md")]
+pub mod tour {}
 
 /// [Node::set_leader_priority]: crate::Node::set_leader_priority
 /// [NodeBuilder::leader_priority]: crate::NodeBuilder::leader_priority
@@ -82,17 +82,18 @@ pub mod internals {}
 /// [storing-json]: crate::guide::recipes#storing-json
 /// [upgrade notes]: crate::guide#other-documents
 ///
-#[doc = include_str!("../docs/operations.md")]
+#[doc = include_str!("../../docs/operating/operations.md")]
 pub mod operations {}
 
-#[doc = include_str!("../docs/paper.md")]
+#[doc = include_str!("../../docs/internals/paper.md")]
 pub mod paper {}
 
 /// [certificates]: crate::guide::cluster#certificates
 /// [limits]: crate::guide::evolution#limits
 /// [reads]: crate::guide::guarantees#reads
+/// [tables]: crate::guide#other-documents
 ///
-#[doc = include_str!("../docs/queries.md")]
+#[doc = include_str!("../../docs/library/queries.md")]
 pub mod queries {}
 
 /// [Context]: crate::Context
@@ -108,12 +109,12 @@ pub mod queries {}
 /// [log-time]: crate::guide::guarantees#log-time
 /// [subscriptions]: crate::guide::guarantees#subscriptions
 ///
-#[doc = include_str!("../docs/recipes.md")]
+#[doc = include_str!("../../docs/library/recipes.md")]
 pub mod recipes {}
 
 /// [unreadable-snapshots]: crate::guide::operations#unreadable-snapshots
 ///
-#[doc = include_str!("../docs/types.md")]
+#[doc = include_str!("../../docs/library/types.md")]
 pub mod types {}
 
 /// Compiles the examples in the README.
@@ -134,7 +135,7 @@ mod tests {
 
     #[test]
     fn every_metric_that_the_operators_page_names_is_there() {
-        let page = include_str!("../docs/operations.md");
+        let page = include_str!("../../docs/operating/operations.md");
         let sources: String = ["metrics.rs", "metrics/node_page.rs", "metrics/peer.rs"]
             .map(|file| {
                 let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/telemetry").join(file);

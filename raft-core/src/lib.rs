@@ -153,7 +153,7 @@
 //! # Where to go next
 //!
 //! - The [`guide`] covers [guarantees](guide::guarantees), [operation](guide::operations),
-//!   [recipes](guide::recipes) and [the source code](guide::internals).
+//!   [recipes](guide::recipes) and [the source code](guide::tour).
 //! - The crate `raft-core-client` sends commands and queries from programs outside the cluster.
 //! - [`Node::begin_fresh_backup`] backs up a running node. [`offline`] and the program `raft-core`
 //!   (feature `tools`) inspect, back up and restore the files of a stopped one.

@@ -412,7 +412,7 @@ mod tests {
 
     #[test]
     fn the_tables_of_the_manual_name_only_commands_that_exist() {
-        let tables = include_str!("../../../docs/using/command-line.md")
+        let tables = include_str!("../../../docs/messenger/command-line.md")
             .split("| command | effect |")
             .skip(1);
         let rows = tables.flat_map(|it| it.lines().skip(2).take_while(|row| !row.is_empty()));

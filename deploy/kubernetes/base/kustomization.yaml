@@ -1,4 +1,4 @@
-# The example `seats` on three pods. ../README.md shows the overlay that completes these settings.
+# The example `seats` on three pods. docs/operating/kubernetes.md shows the overlay that completes these settings.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [statefulset.yaml, services.yaml, disruption-budget.yaml]

@@ -63,13 +63,13 @@ groups:
         labels: {severity: critical, job: seats}
         annotations:
           summary: "{{ $labels.instance }} has other data than the leader or the majority."
-          action: Follow "Diverged replicas" in raft-core/docs/operations.md.
+          action: Follow "Diverged replicas" in docs/operating/operations.md.
       - alert: SnapshotUnreadable
         expr: raft_snapshot_unreadable{job="seats"} == 1
         labels: {severity: warning, job: seats}
         annotations:
           summary: "{{ $labels.instance }} cannot read its snapshots back, so its log grows without limit."
-          action: Follow "Unreadable snapshots" in raft-core/docs/operations.md.
+          action: Follow "Unreadable snapshots" in docs/operating/operations.md.
       # Lower this limit if your issuer renews later.
       - alert: CertificateEnds
         expr: min(raft_certificate_expiry_timestamp_seconds{job="seats"}) - time() < 14 * 86400

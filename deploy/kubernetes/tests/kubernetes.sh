@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Follows ../README.md on a real Kubernetes node. `.ci/run kubernetes` installs what it needs.
+# Follows docs/operating/kubernetes.md on a real Kubernetes node. `.ci/run kubernetes` installs what it needs.
 #
 #   deploy/kubernetes/tests/kubernetes.sh PROGRAMS CNI_PLUGINS [-]
 #
 # With `-`, it starts the node and then runs each line of its input: a step of steps.sh, or any other
-# command. A failure does not end it then, and each line sees the present steps.sh and README.md.
+# command. A failure does not end it then, and each line sees the present steps.sh and page.
 # shellcheck source-path=SCRIPTDIR
 set -euo pipefail
 if [[ ! -x ${1:-}/examples/seats || ! -x ${2:-}/bridge ]]; then
@@ -12,6 +12,7 @@ if [[ ! -x ${1:-}/examples/seats || ! -x ${2:-}/bridge ]]; then
   exit 2
 fi
 tests=$(realpath "$(dirname "$0")")
+page=$tests/../../../docs/operating/kubernetes.md
 source "$tests/common.sh"
 source "$tests/node.sh"
 umask 022
@@ -34,7 +35,7 @@ export image=drill.test/seats-$RANDOM tag=1 backups=s3://backups/seats endpoint=
 manual() {
   local name commands=''
   for name; do
-    commands+=$(sed -n "/^\`\`\`sh $name\$/,/^\`\`\`\$/p" "$tests/../README.md" | grep -v '^```')$'\n' ||
+    commands+=$(sed -n "/^\`\`\`sh $name\$/,/^\`\`\`\$/p" "$page" | grep -v '^```')$'\n' ||
       fail "the manual has no block $name"
   done
   bash -euo pipefail -c "$commands"

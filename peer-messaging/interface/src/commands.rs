@@ -1,6 +1,6 @@
 //! The lists of all requests and replies. Each has its entry in the file of its subject, from which
 //! the command line, the slash command, the socket and the schema follow
-//! (`docs/embedding/socket-api.md`).
+//! (`docs/messenger/socket-api.md`).
 
 pub mod account;
 pub mod arguments;

@@ -1,7 +1,7 @@
 //! Commands, the local socket and texts: what the command line, the page and the screen share.
 //!
 //! [`perform`] answers a request in this process, and [`serve`] answers those of other processes,
-//! so that `telegraph` commands, also `chat`, work beside a bot. `docs/embedding/socket-api.md`
+//! so that `telegraph` commands, also `chat`, work beside a bot. `docs/messenger/socket-api.md`
 //! describes the requests.
 //!
 //! # Parts

@@ -65,7 +65,7 @@ pub struct Settings {
     pub remote: Option<Remote>,
 }
 
-/// Settings of the remote web UI (`docs/using/remote-web-ui.md`).
+/// Settings of the remote web UI (`docs/messenger/remote-web-ui.md`).
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Remote {

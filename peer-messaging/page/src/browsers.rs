@@ -1,4 +1,4 @@
-//! Browsers that may use the remote web UI of a profile (`docs/using/remote-web-ui.md`).
+//! Browsers that may use the remote web UI of a profile (`docs/messenger/remote-web-ui.md`).
 //!
 //! Each browser, and each pairing link that is not used yet, is a file in the profile's folder
 //! `page-browsers`. The file is named by the hash of the browser's key or of the link's token. The

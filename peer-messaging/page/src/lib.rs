@@ -1,4 +1,4 @@
-//! Telegraph in the browser, as `telegraph web` shows it (`docs/using/web-ui.md`).
+//! Telegraph in the browser, as `telegraph web` shows it (`docs/messenger/web-ui.md`).
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), telegraph_page::CommandError> {

@@ -1,4 +1,4 @@
-//! The page for paired browsers on other machines (`docs/using/remote-web-ui.md`).
+//! The page for paired browsers on other machines (`docs/messenger/remote-web-ui.md`).
 //!
 //! `policy.rs` lists what they may do, and admits each request. The handlers here take the place of
 //! local ones that would act on the host's page, or show its secrets.

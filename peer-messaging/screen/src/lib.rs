@@ -1,4 +1,4 @@
-//! Telegraph on the whole terminal, as `telegraph chat` shows it (`docs/using/tui.md`).
+//! Telegraph on the whole terminal, as `telegraph chat` shows it (`docs/messenger/tui.md`).
 //!
 //! ```no_run
 //! # use telegraph_screen::{CommandError, Settings, Theme};

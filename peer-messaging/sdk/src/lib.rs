@@ -10,7 +10,7 @@
 //! 5. [`Client::inbox`] returns incoming messages, and [`Client::reply_once`] answers them.
 //!    [`Client::messenger`] has the rest: edits, files, contacts and search.
 //!
-//! `docs/embedding/sdk.md` has the set-up and the limits of this example:
+//! `docs/messenger/sdk.md` has the set-up and the limits of this example:
 //!
 //! ```no_run
 #![doc = include_str!("../examples/echo.rs")]

@@ -108,7 +108,7 @@ mod tokens;
 /// [backup-forms]: raft_core::guide::operations#backup-restore-and-loss-of-quorum
 /// [runbook]: crate#other-documents
 ///
-#[doc = include_str!("../BACKUPS.md")]
+#[doc = include_str!("../../../docs/operating/backups.md")]
 pub mod backups {}
 
 /// [backups]: crate::backups
@@ -119,10 +119,10 @@ pub mod backups {}
 /// [tutorial]: crate::tutorial
 /// [upgrading]: crate#other-documents
 ///
-#[doc = include_str!("../README.md")]
+#[doc = include_str!("../../../docs/library/http-api.md")]
 pub mod reference {}
 
-#[doc = include_str!("../TENANTS.md")]
+#[doc = include_str!("../../../docs/library/tenants.md")]
 pub mod tenants {}
 
 /// [a-large-state-in-memory]: raft_core::guide::recipes#a-large-state-in-memory
@@ -132,7 +132,7 @@ pub mod tenants {}
 /// [runbook]: crate#other-documents
 /// [tenants]: crate::tenants
 ///
-#[doc = include_str!("../TUTORIAL.md")]
+#[doc = include_str!("../../../docs/library/tutorial.md")]
 #[cfg(not(doctest))] // Its program is the example `seats`, which other tests run.
 pub mod tutorial {}
 

@@ -1,4 +1,5 @@
-//! A job queue with leases, on disk, with remote workers. The crate's README shows how to run it.
+//! A job queue with leases, on disk, with remote workers. `docs/library/tables.md` shows
+//! how to run it.
 //!
 //! A job can be *worked on* twice, but only the holder of its current lease can complete it. There
 //! is no TLS here: every program that reaches a member's port can write.

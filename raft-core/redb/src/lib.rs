@@ -1,4 +1,4 @@
-#![doc = include_str!("../README.md")]
+#![doc = include_str!("../../../docs/library/tables.md")]
 //!
 //! # How it works inside
 //!

@@ -1,4 +1,10 @@
-#![doc = include_str!("../README.md")]
+//! [existing]: crate#other-documents
+//!
+#![doc = include_str!("../../../docs/library/sqlite.md")]
+//!
+//! # Other documents
+//!
+//! The guide "Replicate an existing service" is the module `embedded` of `raft-core-host`.
 //!
 //! # How it works inside
 //!

@@ -212,7 +212,9 @@ mod tests {
         tracing::subscriber::with_default(subscriber, || shared.writer().unshare().unwrap());
         let warning = std::fs::read_to_string(log).unwrap();
         let recipe = warning.split('"').nth(1).unwrap();
-        assert!(include_str!("../../docs/recipes.md").contains(&format!("# {recipe}\n")));
+        assert!(
+            include_str!("../../../docs/library/recipes.md").contains(&format!("# {recipe}\n"))
+        );
     }
 
     #[test]

@@ -1,5 +1,5 @@
 //! One libFuzzer program for all targets; `fuzz.sh` builds and runs it. See
-//! `docs/contributing/fuzzing.md`.
+//! `docs/internals/fuzzing.md`.
 //!
 //! | variable | meaning |
 //! |---|---|

@@ -123,7 +123,7 @@ async fn the_examples_of_the_document_are_answered() {
     let (alice, _) = two(&site);
     let _running = alice.run_with(&[]);
     let mut socket = Socket::of(&alice);
-    let lines = include_str!("../../../../docs/embedding/socket-api.md").lines();
+    let lines = include_str!("../../../../docs/messenger/socket-api.md").lines();
     let replies: Vec<_> =
         lines.filter_map(|it| it.strip_prefix("→ ")).map(|it| socket.ask(it)).collect();
     assert!(replies.len() > 3 && replies.iter().all(|it| it["ok"].is_object()), "{replies:?}");

@@ -11,14 +11,14 @@ use crate::config::RegistrationPolicy;
 use crate::edge::state::Edge;
 
 const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is, or in Swarm \
-                     `renew_roster` (docs/operating/roster.md)";
+                     `renew_roster` (docs/server/roster.md)";
 const FORCE: &str = "when all managers vote, compare their keys and run `telegraph-manager roster \
                      renew --force` where ca.key is, or in Swarm `renew_roster --force` \
-                     (docs/operating/roster.md)";
+                     (docs/server/roster.md)";
 const UNFINISHED: &str = "the leader is adding the accounts to the key log, so keys are neither \
                           confirmed nor changed yet";
 const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.head is damaged: \
-                        a leader may have been broken into. See docs/operating/roster.md";
+                        a leader may have been broken into. See docs/server/roster.md";
 
 /// Describes this manager.
 pub(crate) fn describe(edge: &Edge) -> ManagerStatus {

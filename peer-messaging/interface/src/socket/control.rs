@@ -1,6 +1,6 @@
 //! Socket through which other commands reach the process that holds the profile.
 //!
-//! Requests, replies and events are lines of JSON (`docs/embedding/socket-api.md`). Only the
+//! Requests, replies and events are lines of JSON (`docs/messenger/socket-api.md`). Only the
 //! profile's owner can open the socket: it lies in a directory that other users cannot enter, and
 //! its own mode excludes them as well.
 //!

@@ -135,6 +135,6 @@ fn every_metric_is_documented() {
     let page = crate::state::State::new(Default::default(), key(0)).render();
     for family in page.lines().filter_map(|line| line.strip_prefix("# TYPE telegraph_relay_")) {
         let name = format!("`{}`", family.split(' ').next().unwrap());
-        assert!(include_str!("../../../../docs/operating/relay.md").contains(&name), "{name}");
+        assert!(include_str!("../../../../docs/server/relay.md").contains(&name), "{name}");
     }
 }

@@ -1,4 +1,4 @@
-//! Findings of a client about the managers' key log (`docs/using/keys.md`).
+//! Findings of a client about the managers' key log (`docs/messenger/keys.md`).
 
 use telegraph_proto::account::Username;
 

@@ -182,7 +182,8 @@ impl<S: Service> Call<S> {
         })
     }
 
-    /// Stored hashes depend on this, so it must never change. The README specifies it.
+    /// Stored hashes depend on this, so it must never change. [`mod@crate::reference`]
+    /// specifies it.
     fn canonical_form(&self) -> Vec<u8> {
         let body = canonical(self.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.body));
         match self.uri.path_and_query().filter(|it| it.path() != COMMANDS_PATH) {

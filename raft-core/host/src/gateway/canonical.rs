@@ -1,5 +1,5 @@
 //! The canonical form of a request, whose hash is kept with its idempotency key. Stored hashes
-//! depend on it, so it must never change, and the README specifies it.
+//! depend on it, so it must never change, and [`mod@crate::reference`] specifies it.
 //!
 //! It is made from the JSON text and not from the command, so that it outlasts a change of the
 //! command's type.

@@ -39,7 +39,8 @@ mod waiting;
 
 #[test]
 fn the_tutorial_shows_the_example() {
-    assert!(include_str!("../../TUTORIAL.md").contains(include_str!("../../examples/seats.rs")));
+    let tutorial = include_str!("../../../../docs/library/tutorial.md");
+    assert!(tutorial.contains(include_str!("../../examples/seats.rs")));
 }
 
 #[test]
@@ -47,8 +48,8 @@ fn the_guide_shows_the_ledger() {
     let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/ledger/src");
     let read = |name| std::fs::read_to_string(directory.join(name)).unwrap();
     let source = ["store.rs", "main.rs", "web.rs"].map(read).concat();
-    let blocks =
-        Vec::from_iter(include_str!("../../EXISTING.md").split("```rust,ignore\n").skip(1));
+    let guide = include_str!("../../../../docs/library/existing-service.md");
+    let blocks = Vec::from_iter(guide.split("```rust,ignore\n").skip(1));
     assert_ne!(blocks.len(), 0);
     for (code, _) in blocks.into_iter().map(|it| it.split_once("```").unwrap()) {
         assert!(source.contains(code), "{code}");

@@ -1,4 +1,4 @@
-"""Calls three nodes of `seats` through the nginx of TENANTS.md. test-outside.sh runs this.
+"""Calls three nodes of `seats` through the nginx of docs/library/tenants.md. test-outside.sh runs this.
 
 Python, Java and Node buy seats with their standard clients while the leader is killed. An EventSource
 and a waiting query follow the sales, and both outlast the loss of all nodes.
@@ -58,7 +58,8 @@ def watch() -> None:
 
 
 def configure_nginx(token: str) -> None:
-    guide = (HERE / "../../TENANTS.md").read_text().split("```nginx")[1].split("```")[0]
+    page = HERE / "../../../../docs/library/tenants.md"
+    guide = page.read_text().split("```nginx")[1].split("```")[0]
     # An EventSource cannot send a token, so a second server adds it.
     with_token = guide[guide.index("server {") :].replace(
         ":8000;", f':8004; proxy_set_header Authorization "Bearer {token}";'

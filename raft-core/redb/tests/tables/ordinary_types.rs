@@ -81,8 +81,9 @@ enum Value {
 /// Asserts that the guide has a row for a type, and what it says about values and keys.
 #[track_caller]
 fn assert_listed(name: &str, verdict: &str) {
-    let mut rows =
-        include_str!("../../../docs/types.md").lines().filter_map(|it| it.split_once(" |"));
+    let mut rows = include_str!("../../../../docs/library/types.md")
+        .lines()
+        .filter_map(|it| it.split_once(" |"));
     assert_names(rows.find(|row| row.0.contains(name)).expect(name).1, verdict);
 }
 

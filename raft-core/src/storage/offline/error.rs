@@ -16,7 +16,7 @@ pub enum OfflineError {
     /// one.
     #[error(
         "{}: damaged at byte {offset}: {why}. If this is part of a data directory, do not put back \
-         a copy (see Corruption in raft-core/docs/operations.md). If this is a backup, copy it \
+         a copy (see Corruption in docs/operating/operations.md). If this is a backup, copy it \
          again from its source, or use a different backup",
         file.display()
     )]

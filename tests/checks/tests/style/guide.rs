@@ -3,40 +3,38 @@
 use crate::links::local_targets;
 use crate::source::{Source, Violation, line_of};
 
-fn find<'a>(sources: &'a [Source], path: &str) -> Option<&'a Source> {
-    sources.iter().find(|source| source.path.strip_prefix("raft-core/") == Some(path))
-}
-
-/// The host's guides, each with the file that includes it.
-const HOST_PAGES: [(&str, &str); 5] = [
-    ("BACKUPS.md", "host/src/lib.rs"),
-    ("EXISTING.md", "host/src/embedded.rs"),
-    ("README.md", "host/src/lib.rs"),
-    ("TENANTS.md", "host/src/lib.rs"),
-    ("TUTORIAL.md", "host/src/lib.rs"),
+/// The files that include pages of the manual in rustdoc.
+const MODULES: [&str; 5] = [
+    "raft-core/src/guide.rs",
+    "raft-core/host/src/embedded.rs",
+    "raft-core/host/src/lib.rs",
+    "raft-core/redb/src/lib.rs",
+    "raft-core/sqlite/src/lib.rs",
 ];
+
+fn find<'a>(sources: &'a [Source], path: &str) -> &'a Source {
+    sources.iter().find(|source| source.path == path).expect(path)
+}
 
 /// Reports links and examples of the guides that work in only one of their two forms.
 pub(crate) fn check_pages(sources: &[Source]) -> Vec<Violation> {
     let mut violations = Vec::new();
-    for page in sources {
-        let Some(name) = page.path.strip_prefix("raft-core/docs/") else { continue };
-        let module = find(sources, "src/guide.rs").unwrap();
-        violations.extend(check_page(&definitions(module, &format!("../docs/{name}")), page));
-    }
-    for (name, module) in HOST_PAGES {
-        let page = find(sources, &format!("host/{name}")).unwrap();
-        let module = find(sources, module).unwrap();
-        violations.extend(check_page(&definitions(module, &format!("../{name}")), page));
+    for module in MODULES {
+        let guides = Vec::from_iter(find(sources, module).text.split("\n\n").filter_map(guide));
+        assert!(!guides.is_empty(), "{module} includes no page");
+        for (path, definitions) in guides {
+            violations.extend(check_page(&definitions, find(sources, path)));
+        }
     }
     violations
 }
 
-/// Returns the documentation that `module` has before it includes the page at `path`.
-fn definitions(module: &Source, path: &str) -> String {
-    let item = module.text.split("\n\n").find(|item| item.contains(path)).expect(path);
-    let lines = item.lines().filter_map(|it| it.strip_prefix("/// ").or(it.strip_prefix("//! ")));
-    Vec::from_iter(lines).join("\n")
+/// Returns the page of the manual that an item includes, and the item's documentation before it.
+fn guide(item: &str) -> Option<(&str, String)> {
+    let (before, rest) = item.split_once("doc = include_str!(\"")?;
+    let path = rest.split('"').next()?.trim_start_matches("../");
+    let lines = before.lines().filter_map(|it| it.strip_prefix("/// ").or(it.strip_prefix("//! ")));
+    path.starts_with("docs/").then(|| (path, Vec::from_iter(lines).join("\n")))
 }
 
 /// Checks a page before which rustdoc reads the link `definitions` of its module.
@@ -46,7 +44,7 @@ fn check_page(definitions: &str, page: &Source) -> Vec<Violation> {
     for (offset, target) in local_targets(&format!("{definitions}\n\n{}", page.text)) {
         let offset = offset - definitions.len() - 2;
         if !markdown.iter().any(|(at, file)| *at == offset && agree(file, &target)) {
-            let what = format!("`{target}` needs matching definitions here and in guide.rs");
+            let what = format!("`{target}` needs matching definitions here and in its module");
             violations.push(page.violation(line_of(&page.text, offset), what));
         }
     }
@@ -63,18 +61,16 @@ fn check_page(definitions: &str, page: &Source) -> Vec<Violation> {
 
 /// Returns `true` if a link's target in rustdoc fits its target in Markdown.
 fn agree(markdown: &str, rustdoc: &str) -> bool {
-    if let Some(page) = rustdoc.strip_prefix("raft_core::guide::") {
-        return markdown.replace(".md", "") == format!("../docs/{page}");
-    }
-    match rustdoc.strip_prefix("crate::guide::") {
-        Some(page) => page == markdown.replace(".md", ""),
+    let file = markdown.rsplit('/').next().unwrap_or_default();
+    match rustdoc.strip_prefix("raft_core::guide::").or(rustdoc.strip_prefix("crate::guide::")) {
+        Some(page) => page == file.replace(".md", ""),
         None => ["crate::", "mod@crate::", "crate#", "#"].iter().any(|it| rustdoc.starts_with(it)),
     }
 }
 
 /// Reports the programs in `tests/recipes` that do not contain an example of the recipes.
 pub(crate) fn check_recipes(sources: &[Source]) -> Vec<Violation> {
-    let page = &find(sources, "docs/recipes.md").unwrap().text;
+    let page = &find(sources, "docs/library/recipes.md").text;
     let blocks = page.split("```rust").skip(1);
     let examples =
         Vec::from_iter(blocks.filter_map(|it| it.split_once('\n')?.1.split("```").next()));
@@ -89,6 +85,7 @@ pub(crate) fn check_recipes(sources: &[Source]) -> Vec<Violation> {
 fn what_works_in_only_one_form_is_found() {
     let count = |text| check_page("[a]: crate::guide::a#b", &Source::new("page.md", text)).len();
     assert_eq!(count("# Top\n[a] and [top](#top)\n\n[a]: a.md#b\n"), 0);
+    assert_eq!(count("[a]\n\n[a]: ../library/a.md#b\n"), 0);
     for text in ["[a]", "[a](a.md#b)", "[a]\n\n[a]: a.md#c\n", "```rust\n# hidden\n```\n"] {
         assert_eq!(count(text), 1, "{text}");
     }

@@ -105,7 +105,7 @@ fn each_way_to_name_a_section_of_the_runbook_is_read() {
     ] {
         assert_eq!(section_of_runbook(line).as_deref(), Some("the-disk-is-full"), "{line}");
     }
-    assert_eq!(section_of_runbook("runbook: docs/operating/roster.md"), None);
+    assert_eq!(section_of_runbook("runbook: docs/server/roster.md"), None);
 }
 
 #[test]

@@ -54,7 +54,7 @@ pub(crate) fn caddy_for(host: &Host, routes: &[(u16, SocketAddr)]) -> Process {
 /// Starts nginx with the settings of the manual, but with another limit for a body.
 pub(crate) fn nginx(host: &Host, port: u16, limit: &str) -> Process {
     let (root, manual) =
-        (certificate(host.site), include_str!("../../../../docs/using/remote-web-ui.md"));
+        (certificate(host.site), include_str!("../../../../docs/messenger/remote-web-ui.md"));
     let location = manual.split("```").find_map(|it| it.strip_prefix("nginx")).unwrap();
     let location =
         location.replace("127.0.0.1:8200", &host.address.to_string()).replace("257m", limit);

@@ -11,8 +11,8 @@ use telegraph_service::testing::{built, wait_until};
 
 const ENGLISH: &str = include_str!("../../../../README.md");
 const SPANISH: &str = include_str!("../../../../README.es.md");
-const ONE_MACHINE: &str = "docs/using/one-machine.md";
-const REST: &str = "docs/embedding/rest-api.md";
+const ONE_MACHINE: &str = "docs/messenger/one-machine.md";
+const REST: &str = "docs/messenger/rest-api.md";
 const HOST: &str = include_str!("../../../../raft-core/host/src/lib.rs");
 
 /// Maximum time of a command, even on a busy machine.

@@ -37,10 +37,10 @@ fn config_print_names_each_value_and_its_source() {
 #[test]
 fn reference_man_pages_and_completions_know_the_settings() {
     let reference = text(&output(&["config", "reference"]).stdout);
-    let is_current = reference == include_str!("../../../../../docs/operating/settings.md");
+    let is_current = reference == include_str!("../../../../../docs/server/settings.md");
     assert!(
         is_current,
-        "write docs/operating/settings.md anew with `telegraph-manager config reference`"
+        "write docs/server/settings.md anew with `telegraph-manager config reference`"
     );
     let directory = tempfile::tempdir().unwrap();
     assert!(output(&["man", directory.path().to_str().unwrap()]).status.success());

@@ -52,7 +52,7 @@ async fn a_read_does_not_wait_for_the_backlog_of_a_patient_writer() {
     assert!(answered() < 300, "{}", answered());
 }
 
-/// Prints acknowledged against offered writes, for `docs/embedding/performance.md`.
+/// Prints acknowledged against offered writes, for `docs/library/performance.md`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "only measures, for five minutes"]
 #[expect(clippy::print_stdout, reason = "the figures are its purpose")]
