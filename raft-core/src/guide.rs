@@ -18,6 +18,10 @@
 //! The repository has the runbook in `docs/operating/runbook.md`, the upgrade notes in
 //! `docs/operating/upgrading.md`, and the guide to tables on disk in `docs/library/tables.md`.
 
+// Only rustdoc reads the pages, because they lie outside the crate, and `cargo vendor` does not
+// copy them for a git dependency. So the compiler sees some of these modules without documentation.
+#![cfg_attr(not(doc), allow(missing_docs))]
+
 // The pages are also read as Markdown, so each ends with link definitions that lead to files. The
 // first definition of a label wins, so in rustdoc the definitions below replace them.
 
@@ -25,7 +29,7 @@
 /// [certificates]: crate::guide::operations#certificates
 /// [membership::Assembly]: crate::membership::Assembly
 ///
-#[doc = include_str!("../../docs/library/cluster.md")]
+#[cfg_attr(doc, doc = include_str!("../../docs/library/cluster.md"))]
 pub mod cluster {}
 
 /// [diverged-replicas]: crate::guide::operations#diverged-replicas
@@ -33,7 +37,7 @@ pub mod cluster {}
 /// [older-releases]: crate::guide::operations#older-releases
 /// [replacing-a-node]: crate::guide::operations#replacing-a-node
 ///
-#[doc = include_str!("../../docs/library/evolution.md")]
+#[cfg_attr(doc, doc = include_str!("../../docs/library/evolution.md"))]
 pub mod evolution {}
 
 /// [a-panic-in-apply]: crate::guide::operations#a-panic-in-apply
@@ -52,7 +56,7 @@ pub mod evolution {}
 /// [types]: crate::guide::types
 /// [writes]: crate::guide::guarantees#writes
 ///
-#[doc = include_str!("../../docs/library/features.md")]
+#[cfg_attr(doc, doc = include_str!("../../docs/library/features.md"))]
 pub mod features {}
 
 /// [a-large-state-in-memory]: crate::guide::recipes#a-large-state-in-memory
@@ -65,10 +69,10 @@ pub mod features {}
 /// [timeouts]: crate::guide::operations#timeouts
 /// [types]: crate::guide::types
 ///
-#[doc = include_str!("../../docs/library/guarantees.md")]
+#[cfg_attr(doc, doc = include_str!("../../docs/library/guarantees.md"))]
 pub mod guarantees {}
 
-#[doc = include_str!("../../docs/internals/tour.md")]
+#[cfg_attr(doc, doc = include_str!("../../docs/internals/tour.md"))]
 pub mod tour {}
 
 /// [Node::set_leader_priority]: crate::Node::set_leader_priority
@@ -82,10 +86,10 @@ pub mod tour {}
 /// [storing-json]: crate::guide::recipes#storing-json
 /// [upgrade notes]: crate::guide#other-documents
 ///
-#[doc = include_str!("../../docs/operating/operations.md")]
+#[cfg_attr(doc, doc = include_str!("../../docs/operating/operations.md"))]
 pub mod operations {}
 
-#[doc = include_str!("../../docs/internals/paper.md")]
+#[cfg_attr(doc, doc = include_str!("../../docs/internals/paper.md"))]
 pub mod paper {}
 
 /// [certificates]: crate::guide::cluster#certificates
@@ -93,7 +97,7 @@ pub mod paper {}
 /// [reads]: crate::guide::guarantees#reads
 /// [tables]: crate::guide#other-documents
 ///
-#[doc = include_str!("../../docs/library/queries.md")]
+#[cfg_attr(doc, doc = include_str!("../../docs/library/queries.md"))]
 pub mod queries {}
 
 /// [Context]: crate::Context
@@ -109,12 +113,12 @@ pub mod queries {}
 /// [log-time]: crate::guide::guarantees#log-time
 /// [subscriptions]: crate::guide::guarantees#subscriptions
 ///
-#[doc = include_str!("../../docs/library/recipes.md")]
+#[cfg_attr(doc, doc = include_str!("../../docs/library/recipes.md"))]
 pub mod recipes {}
 
 /// [unreadable-snapshots]: crate::guide::operations#unreadable-snapshots
 ///
-#[doc = include_str!("../../docs/library/types.md")]
+#[cfg_attr(doc, doc = include_str!("../../docs/library/types.md"))]
 pub mod types {}
 
 /// Compiles the examples in the README.

@@ -7,7 +7,7 @@
 //! [safe-retries]: mod@crate::reference#safe-retries
 //! [tutorial]: crate::tutorial
 //!
-#![doc = include_str!("../../../docs/library/existing-service.md")]
+#![cfg_attr(doc, doc = include_str!("../../../docs/library/existing-service.md"))]
 
 #[doc(inline)]
 pub use raft_core_ops::{Error, Operator, OperatorCommand, Running, Settings};

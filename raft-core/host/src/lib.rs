@@ -103,12 +103,13 @@ pub mod testing;
 mod tokens;
 
 // The guides are also read as Markdown, so each ends with link definitions that lead to files. The
-// first definition of a label wins, so in rustdoc the definitions below replace them.
+// first definition of a label wins, so in rustdoc the definitions below replace them. Only rustdoc
+// reads the guides, because `cargo vendor` copies nothing outside the crate for a git dependency.
 
 /// [backup-forms]: raft_core::guide::operations#backup-restore-and-loss-of-quorum
 /// [runbook]: crate#other-documents
 ///
-#[doc = include_str!("../../../docs/operating/backups.md")]
+#[cfg_attr(doc, doc = include_str!("../../../docs/operating/backups.md"))]
 pub mod backups {}
 
 /// [backups]: crate::backups
@@ -119,10 +120,11 @@ pub mod backups {}
 /// [tutorial]: crate::tutorial
 /// [upgrading]: crate#other-documents
 ///
-#[doc = include_str!("../../../docs/library/http-api.md")]
+#[cfg_attr(doc, doc = include_str!("../../../docs/library/http-api.md"))]
 pub mod reference {}
 
-#[doc = include_str!("../../../docs/library/tenants.md")]
+#[cfg_attr(doc, doc = include_str!("../../../docs/library/tenants.md"))]
+#[cfg_attr(not(doc), allow(missing_docs))]
 pub mod tenants {}
 
 /// [a-large-state-in-memory]: raft_core::guide::recipes#a-large-state-in-memory
@@ -132,7 +134,7 @@ pub mod tenants {}
 /// [runbook]: crate#other-documents
 /// [tenants]: crate::tenants
 ///
-#[doc = include_str!("../../../docs/library/tutorial.md")]
+#[cfg_attr(doc, doc = include_str!("../../../docs/library/tutorial.md"))]
 #[cfg(not(doctest))] // Its program is the example `seats`, which other tests run.
 pub mod tutorial {}
 

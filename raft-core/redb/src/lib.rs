@@ -1,4 +1,4 @@
-#![doc = include_str!("../../../docs/library/tables.md")]
+#![cfg_attr(doc, doc = include_str!("../../../docs/library/tables.md"))]
 //!
 //! # How it works inside
 //!

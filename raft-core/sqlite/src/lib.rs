@@ -1,6 +1,6 @@
 //! [existing]: crate#other-documents
 //!
-#![doc = include_str!("../../../docs/library/sqlite.md")]
+#![cfg_attr(doc, doc = include_str!("../../../docs/library/sqlite.md"))]
 //!
 //! # Other documents
 //!
