@@ -21,6 +21,7 @@ BOOK = ROOT / "target/book"
 CONTENTS = Path("docs/README.md")
 # mdBook copies the first page to index.html, where only links from the root still work.
 FRONT = Path("README.md")
+SPANISH = Path("README.es.md")
 PICTURES = {".png", ".svg", ".jpg", ".gif"}
 
 
@@ -55,8 +56,8 @@ def target_of(page: Path, link: str) -> Path:
 
 def read_contents() -> tuple[str, set[Path]]:
     """Returns mdBook's SUMMARY.md and its pages. Headings become parts, and list items chapters."""
-    lines = ["# Summary", f"[Introduction]({FRONT})", f"[Contents]({CONTENTS})"]
-    pages = {FRONT, CONTENTS}
+    lines = ["# Summary", f"[Introduction]({FRONT})", f"[Presentación]({SPANISH})", f"[Contents]({CONTENTS})"]
+    pages = {FRONT, SPANISH, CONTENTS}
     for line in (ROOT / CONTENTS).read_text("utf-8").splitlines():
         if line.startswith("## "):
             lines.append(f"\n{line.removeprefix('#')}\n")
