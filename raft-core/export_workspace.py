@@ -1,7 +1,8 @@
 """Copies the public crates into a workspace of their own, for export.sh.
 
-The copy has the names of the packages, and documents for a reader who has no checkout. Of the Rust
-files, only comments change. test_packages.py finds what the rules here have missed.
+The copy has the names of the packages, and documents for a reader who has no checkout. Each package
+gets the pages of the manual that it includes. Of the Rust files, only comments and the paths of those
+pages change. test_packages.py finds what the rules here have missed.
 """
 
 import argparse
@@ -12,13 +13,16 @@ from dataclasses import dataclass
 from pathlib import Path
 
 CORE = "raft-core"
-# The guides that say how to add a dependency, and their modules in rustdoc. The repository has
-# only the checkout's form of them.
+# The guides that say how to add a dependency, and their crates and modules in rustdoc. The repository
+# has only the checkout's form of them.
 GUIDES = {
-    "docs/library/queries.md": "guide/queries",
-    "docs/library/existing-service.md": "embedded",
-    "docs/library/tutorial.md": "tutorial",
+    "docs/library/existing-service.md": (f"{CORE}-host", "embedded/"),
+    "docs/library/queries.md": (CORE, "guide/queries/"),
+    "docs/library/sqlite.md": (f"{CORE}-sqlite", ""),
+    "docs/library/tables.md": (f"{CORE}-redb", ""),
+    "docs/library/tutorial.md": (f"{CORE}-host", "tutorial/"),
 }
+INCLUDED_PAGE = re.compile(r'(?<=include_str!\(")[^"]+\.md(?=")')
 
 # What the documents say only to the owner of a checkout, and what a package says instead.
 # A space also matches a line break. SENTENCE is any text that does not cross the end of one.
@@ -39,18 +43,28 @@ class Crate:
     name: str
     package: str
     description: str
+    # The place in the workspace of each file that the package gets, by its path in the source.
+    files: dict[Path, Path]
 
     @property
     def library(self) -> str:
         return self.name.replace("-", "_")
+
+    def link(self, file: Path, target: Path) -> str:
+        """Returns the way from one file of the source to another, once both are in the package."""
+        return os.path.relpath(self.files[target], self.files[file].parent)
 
 
 def field(manifest: str, key: str) -> str:
     return str(re.findall(rf'^{key} = "(.*)"$', manifest, re.M)[0])
 
 
+def target_of(file: Path, link: str) -> Path:
+    return Path(os.path.normpath(file.parent / link))
+
+
 class Export:
-    """One export. Paths are relative to both the source and the workspace, which have one layout."""
+    """One export. Paths are relative to the source or the workspace, in which a crate keeps its folder."""
 
     def __init__(self, options: argparse.Namespace) -> None:
         self.source: Path = options.source
@@ -69,7 +83,19 @@ class Export:
             name = package = field(manifest, "name")
             if options.prefix or name == CORE:
                 package = options.name + re.sub(rf"^({CORE}|telegraph)", "", name)
-            self.crates[name] = Crate(folder, name, package, field(manifest, "description"))
+            self.crates[name] = Crate(folder, name, package, field(manifest, "description"), self.files(folder))
+
+    def files(self, folder: Path) -> dict[Path, Path]:
+        """Returns a crate's own files, and the pages that they include. `docs/a.md` goes to `FOLDER/docs/a.md`."""
+        found = (file.relative_to(self.source) for file in (self.source / folder).rglob("*") if file.is_file())
+        own = [file for file in found if self.owner(file) == folder]
+        pages = [
+            target_of(file, link)
+            for file in own
+            if file.suffix == ".rs"
+            for link in INCLUDED_PAGE.findall((self.source / file).read_text("utf-8"))
+        ]
+        return {page: folder / page for page in pages} | {file: file for file in own}
 
     def write(self) -> None:
         for crate in self.crates.values():
@@ -85,17 +111,15 @@ class Export:
         shutil.copy(self.source / "Cargo.lock", self.workspace)
 
     def write_crate(self, crate: Crate) -> None:
-        for original in (self.source / crate.folder).rglob("*"):
-            file = original.relative_to(self.source)
-            if not original.is_file() or self.owner(file) != crate.folder:
-                continue
-            copy = self.workspace / file
+        for file, place in crate.files.items():
+            original = self.source / file
+            copy = self.workspace / place
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(original, copy)
             if file.suffix == ".md":
-                copy.write_text(self.page(file, original.read_text("utf-8")), "utf-8")
+                copy.write_text(self.page(crate, file, original.read_text("utf-8")), "utf-8")
             elif file.suffix == ".rs":
-                copy.write_text(self.comments(file, original.read_text("utf-8")), "utf-8")
+                copy.write_text(self.code(crate, file, original.read_text("utf-8")), "utf-8")
 
         folder = self.workspace / crate.folder
         for licence in self.source.glob("LICENSE-*"):
@@ -157,31 +181,34 @@ class Export:
         for crate in self.crates.values():
             if path == crate.folder / "README.md":
                 return f"https://crates.io/crates/{crate.package}/{self.version}"
-            if str(path) in GUIDES and self.owner(path) == crate.folder:
-                return f"https://docs.rs/{crate.package}/{self.version}/{crate.library}/{GUIDES[str(path)]}/"
+        if str(path) in GUIDES:
+            name, module = GUIDES[str(path)]
+            crate = self.crates[name]
+            return f"https://docs.rs/{crate.package}/{self.version}/{crate.library}/{module}"
 
         kind = "tree" if (self.source / path).is_dir() else "blob"
         return f"{self.repository}/{kind}/{self.commit}/{path}"
 
-    def comments(self, file: Path, code: str) -> str:
-        """Rewrites each doc comment as a page, and leaves the code as it is."""
+    def code(self, crate: Crate, file: Path, code: str) -> str:
+        """Rewrites each doc comment as a page, and includes the package's copies of the pages."""
 
         def rewrite(run: re.Match[str]) -> str:
             marker = run["marker"]
             text = re.sub(rf"(?m)^{marker} ?", "", run[0])
-            page = self.page(file, text)
+            page = self.page(crate, file, text)
             lines = (f"{marker} {line}".rstrip() + "\n" for line in page.splitlines())
             return run[0] if page == text else "".join(lines)
 
-        code = re.sub(r"(?ms)^/\*[*!].*?\*/", lambda block: self.page(file, block[0]), code)
+        code = INCLUDED_PAGE.sub(lambda link: crate.link(file, target_of(file, link[0])), code)
+        code = re.sub(r"(?ms)^/\*[*!].*?\*/", lambda block: self.page(crate, file, block[0]), code)
         return re.sub(r"(?m)^(?P<marker> *//[/!]).*\n(?:(?P=marker).*\n)*", rewrite, code)
 
-    def page(self, file: Path, text: str) -> str:
+    def page(self, crate: Crate, file: Path, text: str) -> str:
         for pattern, replacement in CHECKOUT_ONLY:
             pattern = pattern.replace(" ", r"\s")
             # A sentence that goes takes the space before it along.
             text = re.sub(f" ?{pattern}" if pattern.startswith(START) else pattern, replacement, text)
-        return self.links(file, self.names(text))
+        return self.links(crate, file, self.names(text))
 
     def names(self, text: str) -> str:
         checkout = r'(path = "\.\./telegraph/[^"]*"|git = "file:///path/to/telegraph")'
@@ -196,30 +223,34 @@ class Export:
             text = re.sub(pattern, crate.package, text)
         return text
 
-    def links(self, file: Path, text: str) -> str:
+    def links(self, crate: Crate, file: Path, text: str) -> str:
         """Points links that leave the package to the repository. Without a URL, they name the path."""
-        package = self.owner(file)
         # A registry shows the README without the files around it.
-        is_alone = file == package / "README.md" and bool(self.repository)
+        is_alone = file == crate.folder / "README.md" and bool(self.repository)
 
         def outside(link: str) -> Path | None:
-            name = link.partition("#")[0]
-            path = Path(os.path.normpath(file.parent / name))
-            is_file = name and ":" not in name and (self.source / path).exists()
+            path = target_of(file, link)
+            is_file = ":" not in link and (self.source / path).exists()
             # In rustdoc, a bare name is that of an item, even if a folder has it too.
-            is_item = file.suffix == ".rs" and name.isidentifier()
-            return path if is_file and not is_item and (is_alone or self.owner(path) != package) else None
+            is_item = file.suffix == ".rs" and link.isidentifier()
+            is_packed = path in crate.files or self.owner(path) == crate.folder
+            return path if is_file and not is_item and (is_alone or not is_packed) else None
+
+        def inside(link: str) -> str:
+            """Mends a link within the package, where the pages have another place than in the source."""
+            path = target_of(file, link)
+            return crate.link(file, path) if path in crate.files else link
 
         def inline(found: re.Match[str]) -> str:
             if not (path := outside(found["link"])):
-                return found[0]
+                return f"[{found['text']}]({inside(found['link'])}{found['anchor']})"
             if url := self.url(path):
                 return f"[{found['text']}]({url}{found['anchor']})"
             return f"{found['text']} (`{path}` in the repository)"
 
         def definition(found: re.Match[str]) -> str:
             if not (path := outside(found["link"])):
-                return found[0]
+                return f"{found['label']} {inside(found['link'])}{found['anchor']}\n"
             if url := self.url(path):
                 return f"{found['label']} {url}{found['anchor']}\n"
             return f'{found["label"]} # "{path} in the repository"\n'

@@ -80,8 +80,9 @@ build_counter() {
   block rust >src/main.rs
   block toml | grep -v '^raft-core' >>Cargo.toml
   # The counter needs only the first two. With the others, this build compiles every package.
-  cargo add --quiet "$prefix"{,-client,-redb,-sqlite}"@$version"
+  cargo add --quiet "$prefix"{,-client,-redb}"@$version"
   cargo add --quiet "$prefix-host@$version" --features tables
+  cargo add --quiet "$prefix-sqlite@$version" --features operator
   # Cargo takes a version from a registry for unchanged, and would keep an earlier build of it.
   for name in ../prefixed/unpacked/*; do name=${name##*/} packages+=("${name%-"$version"}"); done
   cargo clean --quiet "${packages[@]/#/--package=}"

@@ -66,7 +66,7 @@ def check_words(text: str, prefix: str | None) -> Iterator[str]:
 
 
 def is_for_checkout(name: str) -> bool:
-    is_guide = name.startswith("raft-core/") and name.endswith(".md")
+    is_guide = name.startswith(("docs/library/", "raft-core/")) and name.endswith(".md")
     return is_guide and bool(re.search(DEPENDENCY_ON_CHECKOUT, output("git", "show", f"HEAD:{name}")))
 
 
@@ -97,6 +97,14 @@ def check_links(package: Path, file: Path, repository: str | None, committed: se
             yield f"the package lacks what is '{before}beside this file'"
 
 
+def check_includes(package: Path, file: Path) -> Iterator[str]:
+    """No build would miss a page, because only rustdoc and tests read them."""
+    for path in re.findall(r'include_str!\(\s*"([^"]+\.md)"', file.read_text("utf-8")):
+        page = (file.parent / path).resolve()
+        if not (page.exists() and page.is_relative_to(package)):
+            yield f"the package lacks the included page {path}"
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("directory", type=Path, help="has a folder for each package")
@@ -116,6 +124,7 @@ def main() -> None:
             found = [
                 *check_words(prose(file), options.prefix),
                 *check_links(package, file, options.repository, committed),
+                *check_includes(package, file),
             ]
             errors += [f"{file.relative_to(directory)}: {error}" for error in found]
     if errors:
