@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Follows the manual of the last release, its pages and examples, with the present crates and programs.
-# The patches in breaks/ are first applied to that manual. Needs the ports of the host's tutorial.
+# The patches and moves in breaks/ are first applied to that manual. Needs the ports of the host's tutorial.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 here=$PWD/tests/compatibility
@@ -18,6 +18,10 @@ git archive "$(basename "$release")" -- '*.md' '*/examples/*' '*/tests/recipes/*
 for patch in "$here"/breaks/*.patch; do
   [[ ! -e $patch ]] || patch --quiet --strip 1 --directory "$PAGES" <"$patch"
 done
+while read -r former present; do
+  mkdir -p "$PAGES/${present%/*}"
+  mv "$PAGES/$former" "$PAGES/$present"
+done <"$here/breaks/moves.txt"
 
 echo "-- its examples and blocks of Rust"
 python3 -B "$here/manual/project.py" "$release/source" "$PAGES" "$work/project"
@@ -34,6 +38,13 @@ cargo build --locked --bins --examples
 python3 -B "$here/manual/names.py" "$release" "$PAGES" "$target/debug" "$work/built.json"
 
 echo "-- its commands"
+# Each block of commands in these copies leaves a mark. A test that follows today's page leaves none.
+followed=(docs/library/{tutorial,existing-service}.md docs/messenger/{one-machine,rest-api}.md)
+for page in "${followed[@]}"; do
+  MARK="touch $(printf %q "$PAGES/$page.followed")" \
+    awk '{ print } $0 == "```sh" { print ENVIRON["MARK"] }' "$PAGES/$page" >"$work/marked"
+  mv "$work/marked" "$PAGES/$page"
+done
 (
   "$EXAMPLES/readme" serve --dev &
   trap 'kill $! && wait' EXIT
@@ -43,6 +54,9 @@ echo "-- its commands"
 # These two choose the same ports.
 cargo test --locked --test quick -- --include-ignored --test-threads=1 walkthrough::the_commands walkthrough::the_session
 PATH=$EXAMPLES:$PATH raft-core/host/test-outside.sh clone guide
+for page in "${followed[@]}"; do
+  [[ -e $PAGES/$page.followed ]] || { echo "no test has followed the release's copy of $page" >&2; exit 1; }
+done
 
 echo "-- its examples at work, also on the data of the release"
 "$EXAMPLES/counter"

@@ -24,7 +24,7 @@ FEATURES = {
 }
 
 # The tutorial is built step by step instead, by test-outside.sh.
-FOLLOWED_ELSEWHERE = {"TUTORIAL.md"}
+FOLLOWED_ELSEWHERE = {"tutorial.md"}
 
 
 def read(manifest: Path) -> Table:
