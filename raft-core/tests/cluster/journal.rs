@@ -30,6 +30,8 @@ pub(crate) struct StoredState {
     pub(crate) images_wait: bool,
     /// Number of images that were captured.
     pub(crate) images: usize,
+    /// While set, a restore is started but not completed.
+    pub(crate) restores_wait: bool,
     pub(crate) restores: u64,
     pub(crate) resets: u64,
     /// Lineage id that the machine received last.
@@ -134,6 +136,9 @@ impl OnDiskStateMachine for Journal {
     }
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
+        while self.0.with(|held| held.restores_wait) {
+            std::thread::sleep(std::time::Duration::from_millis(1));
+        }
         let mut commands = Vec::new();
         loop {
             let mut length = [0; 8];

@@ -2,11 +2,15 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use futures_util::stream;
 use raft_core::Config;
-use raft_core::membership::NodeId;
-use telegraph_test_support::until;
+use raft_core::membership::{NodeId, cluster_id};
+use telegraph_proto::raft as proto;
+use telegraph_proto::raft::raft_service_client::RaftServiceClient;
+use telegraph_test_support::{until, until_some};
+use tonic::transport::Endpoint;
 
-use super::harness::{Cluster, TIMEOUT, eager_and_steady, metric, purged, snapshot_files};
+use super::harness::{Cluster, TIMEOUT, eager_and_steady, metric, purged, snapshot_files, steady};
 use super::proxy::Mode;
 
 async fn write_large(cluster: &Cluster, leader: NodeId, megabytes: u8) {
@@ -171,4 +175,90 @@ async fn a_snapshot_that_travels_slowly_arrives_by_one_transfer() {
     assert!(sent < (u64::from(MEGABYTES) + 4) << 20, "{sent} bytes");
     let commands = cluster.propose_many(leader, "after", 5).await;
     cluster.agree_on(&commands).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_member_receives_its_snapshot_once_although_its_record_changes_meanwhile() {
+    const BYTES: u64 = 400_000;
+    let mut cluster = Cluster::formed(eager_and_steady).await;
+    let leader = cluster.leader().await;
+    let node = cluster.node(leader);
+    cluster.propose_rounds(leader, 1).await;
+    node.propose(vec![1; BYTES as usize], TIMEOUT).await.unwrap();
+    node.take_snapshot().await.unwrap();
+    until("a purge", async || purged(&cluster, leader) > 20).await;
+
+    // The leader completes the record while the member installs, and so begins the transfer anew.
+    let newcomer = cluster.newcomer(4).await;
+    cluster.kept(4).with(|held| held.restores_wait = true);
+    node.add_learner(newcomer, TIMEOUT).await.unwrap();
+    until("the complete record", async || {
+        node.members().get(4).is_some_and(|record| record.incarnation.is_some())
+    })
+    .await;
+    cluster.propose(leader, "meanwhile").await;
+    cluster.kept(4).with(|held| held.restores_wait = false);
+
+    let commands = cluster.propose_many(leader, "after", 5).await;
+    cluster.agree_on(&commands).await;
+    let received = metric(&cluster.node(4), "raft_snapshot_received_bytes_total");
+    assert!((BYTES..BYTES * 3 / 2).contains(&received), "{received}");
+    assert_eq!(cluster.kept(4).with(|held| held.restores), 1);
+    assert!(snapshot_files(&cluster, 4, "part").is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_snapshot_counts_as_received_only_if_it_is_committed_and_its_sender_still_leads() {
+    const LENGTH: u64 = 1000;
+    let cluster = Cluster::formed_on_tcp(steady).await;
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
+    let node = cluster.node(follower);
+    let last = cluster.propose(leader, "committed").await.position;
+    until("the commit", async || node.status().applied >= last).await;
+
+    let known = async || node.members().get(leader).and_then(|record| record.incarnation);
+    let caller = Some(proto::Caller {
+        cluster_id: cluster_id(&cluster.members).into(),
+        from_node_id: leader,
+        to_node_id: follower,
+        from_incarnation: until_some("the leader's record", known).await.to_vec().into(),
+        protocol_version: 1,
+        ..proto::Caller::default()
+    });
+    let endpoint = Endpoint::from_shared(format!("http://{}", node.local_addr())).unwrap();
+    let mut client = RaftServiceClient::new(endpoint.connect().await.unwrap());
+    let vote = |term| Some(proto::Vote { term, node_id: leader, committed: true });
+    let meta = |term, index| {
+        let last_applied = Some(proto::Position { term, index });
+        Some(proto::SnapshotMeta { last_applied, version: 1, length: LENGTH, ..Default::default() })
+    };
+
+    let committed = (last.term, last.index, LENGTH);
+    let ahead = (last.term, last.index + 100, 0);
+    let deposed = (last.term - 1, 1, 0);
+    for (term, index, offset) in [committed, ahead, deposed] {
+        let question = proto::SnapshotOffsetRequest {
+            caller: caller.clone(),
+            vote: vote(term),
+            meta: meta(term, index),
+        };
+        let reply = client.snapshot_offset(question).await.unwrap().into_inner();
+        assert_eq!((reply.vote, reply.offset), (vote(last.term), offset), "T{term}-I{index}");
+    }
+
+    // This is all that a sender has left to send at that offset.
+    let end = proto::SnapshotChunk {
+        caller,
+        vote: vote(last.term),
+        meta: meta(last.term, last.index),
+        offset: LENGTH,
+        ..proto::SnapshotChunk::default()
+    };
+    let reply = client.install_snapshot(stream::iter([end])).await.unwrap().into_inner();
+    assert_eq!(reply.vote, vote(last.term));
+
+    let commands = cluster.propose_many(leader, "after", 5).await;
+    cluster.agree_on(&commands).await;
+    assert_eq!(cluster.kept(follower).with(|held| held.restores), 0);
 }

@@ -140,8 +140,7 @@ impl SnapshotBuild {
 
     /// Returns a snapshot of no entries. openraft ignores it, whereas an error would stop the node.
     fn no_snapshot(&self) -> Snapshot {
-        let (disk, path) = (Arc::clone(self.snapshots.disk()), self.snapshots.path().into());
-        let snapshot = SnapshotFile { disk, path, meta: proto::SnapshotMeta::default(), body: 0 };
+        let snapshot = self.snapshots.without_body(proto::SnapshotMeta::default());
         Snapshot { meta: SnapshotMeta::default(), snapshot }
     }
 }

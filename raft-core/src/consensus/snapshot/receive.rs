@@ -1,4 +1,9 @@
 //! Receives a snapshot from the leader and installs it.
+//!
+//! A leader begins a transfer anew when the member's record changes, even if the member is already
+//! installing the snapshot. Consensus ignores a snapshot whose last entry this node has committed,
+//! so such a one counts as received. That keeps none from a replica that needs it: a fenced one is
+//! rebuilt from an empty directory, and only empty members are seeded (`replication/seed.rs`).
 
 use std::future::Future;
 use std::io;
@@ -24,10 +29,10 @@ use crate::consensus::replication::append_in::{leaders_vote, stopped};
 use crate::consensus::runtime::Runtime;
 use crate::consensus::status::EngineView;
 use crate::consensus::types::{Vote, log_id};
-use crate::consensus::wire::{Malformed, read_stored, wire_vote};
+use crate::consensus::wire::{Malformed, read_position, read_stored, wire_vote};
 use crate::runtime::blocking::spawn_blocking;
 use crate::storage::snapshot::directory::SnapshotDir;
-use crate::storage::snapshot::file::SNAPSHOT_VERSION;
+use crate::storage::snapshot::file::{SNAPSHOT_VERSION, SnapshotFile};
 use crate::storage::snapshot::partial::{PartialSnapshot, is_full};
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
@@ -87,10 +92,23 @@ impl Receiver {
         if let Some(higher) = refuses(here, vote, &meta)? {
             return Ok(proto::SnapshotOffsetReply { vote: Some(higher), offset: 0 });
         }
-        let _busy = self.busy.try_lock().map_err(|_| self.another())?;
-        let snapshots = self.snapshots.clone();
-        let incoming = self.stored(move || PartialSnapshot::resume(&snapshots, &meta)).await?;
-        let offset = incoming.received();
+
+        let _busy = match self.busy.try_lock() {
+            Ok(busy) => busy,
+            // It is probably being installed, and the sender would report a refusal as a failure.
+            Err(_) if has_committed(here, &meta) => {
+                let installed = tokio::time::timeout(self.stall / 2, self.busy.lock());
+                installed.await.map_err(|_| self.another())?
+            }
+            Err(_) => return Err(self.another()),
+        };
+
+        let offset = if has_committed(here, &meta) {
+            meta.length
+        } else {
+            let snapshots = self.snapshots.clone();
+            self.stored(move || PartialSnapshot::resume(&snapshots, &meta)).await?.received()
+        };
         Ok(proto::SnapshotOffsetReply { vote: Some(wire_vote(&vote)), offset })
     }
 
@@ -108,7 +126,35 @@ impl Receiver {
         if let Some(higher) = refuses(here, vote, &meta)? {
             return Ok(proto::SnapshotReply { vote: Some(higher) });
         }
+
         let busy = Arc::clone(&self.busy).try_lock_owned().map_err(|_| self.another())?;
+        let (file, feed) = if has_committed(here, &meta) {
+            (self.snapshots.without_body(meta), None)
+        } else {
+            let (file, feed) = self.receive_file(from, meta, first, rest).await?;
+            (file, Some(feed))
+        };
+
+        // Consensus also answers for a snapshot that it ignores, because it checks the vote again,
+        // and waits until that and the committed entries are durable.
+        let snapshot = openraft_snapshot(file)?;
+        let raft = raft.clone();
+        let install = async move {
+            let _feed = feed;
+            raft.install_full_snapshot(vote, snapshot).await
+        };
+        let installed = to_the_end(busy, install).await?.map_err(stopped)?;
+        Ok(proto::SnapshotReply { vote: Some(wire_vote(&installed.vote)) })
+    }
+
+    /// Returns the complete and verified file, and the feed of the load that has followed it.
+    async fn receive_file(
+        &self,
+        from: NodeId,
+        meta: proto::SnapshotMeta,
+        first: proto::SnapshotChunk,
+        rest: impl Stream<Item = Result<proto::SnapshotChunk, Status>> + Send + Unpin,
+    ) -> Result<(SnapshotFile, Feed), Status> {
         let snapshots = self.snapshots.clone();
         let resume = move || {
             PartialSnapshot::resume(&snapshots, &meta).map(|it| (it.has_room_for(PRELOAD_ROOM), it))
@@ -133,14 +179,7 @@ impl Receiver {
             })
             .await?;
         self.delayed.store(false, Ordering::Relaxed);
-        let snapshot = openraft_snapshot(file)?;
-        let raft = raft.clone();
-        let install = async move {
-            let _feed = feed;
-            raft.install_full_snapshot(vote, snapshot).await
-        };
-        let installed = to_the_end(busy, install).await?.map_err(stopped)?;
-        Ok(proto::SnapshotReply { vote: Some(wire_vote(&installed.vote)) })
+        Ok((file, feed))
     }
 
     async fn receive(
@@ -252,6 +291,13 @@ fn refuses(
         .into());
     }
     Ok((seen.vote > vote).then(|| wire_vote(&seen.vote)))
+}
+
+/// Returns whether this node has committed the last entry of a snapshot. That is so from the start
+/// of an installation on, whose end shows only in `busy`.
+fn has_committed(here: &EngineView, meta: &proto::SnapshotMeta) -> bool {
+    let committed = here.seen().committed;
+    meta.last_applied.is_some_and(|last| Some(log_id(read_position(last))) <= committed)
 }
 
 /// Completes the work while holding `busy`, even if the caller stops waiting. Consensus may still

@@ -85,6 +85,11 @@ impl SnapshotDir {
         &self.path
     }
 
+    /// Returns a snapshot that has no file, for consensus to ignore.
+    pub(crate) fn without_body(&self, meta: SnapshotMeta) -> SnapshotFile {
+        SnapshotFile { disk: Arc::clone(&self.disk), path: self.path().into(), meta, body: 0 }
+    }
+
     /// Returns the newest valid snapshot. Reads whole files, newest first, until one is valid, and
     /// sets damaged ones aside.
     pub(crate) fn newest(&self) -> io::Result<Option<SnapshotFile>> {
