@@ -30,6 +30,9 @@ const DEFAULT_ROUND_TRIP: Duration = Duration::from_millis(150);
 /// Advised values are multiples of this many milliseconds.
 const ADVICE_STEP_MS: u128 = 50;
 
+/// Number of entries between two snapshots where the bytes of the log cannot decide alone.
+pub(crate) const SNAPSHOT_ENTRIES: u64 = 50_000;
+
 /// Number of streams of queries that a connection may always have.
 pub(crate) const QUERY_STREAMS: u16 = 32;
 
@@ -127,15 +130,25 @@ pub struct Config {
     /// [`StateMachine::VERSION`](crate::StateMachine::VERSION). If it is 1, the version of a
     /// [`Declaration`](crate::state_machine::Declaration) takes its place.
     pub readable_version: u32,
-    /// Number of entries after which a snapshot is written; default 50,000. The size of the chunks
-    /// in which it is sent is fixed (`storage/snapshot/chunk.rs`).
+    /// Number of entries after which a snapshot is written. With the default of 0,
+    /// `snapshot_after_bytes` decides, and a snapshot comes earlier in these cases:
+    ///
+    /// - Applying the entries since the last one has taken 10 s, and a second for each 10 MB of
+    ///   that snapshot. A replay would take about as long.
+    /// - Their stored replies fill half of `keep_reply_bytes`.
+    /// - There are as many entries as `snapshot_after_bytes` divided by 64, which is about a
+    ///   million. If that setting is below its default, 50,000 entries suffice.
+    ///
+    /// The first two wait for 50,000 entries if a snapshot would end the rollback to an older
+    /// version of the state machine. For a store that does not
+    /// [pace its snapshots](crate::state_machine::OnDiskStateMachine::paces_snapshots), 0 simply
+    /// stands for 50,000.
     pub snapshot_after_entries: u64,
     /// Size of commands, including their envelopes, after which a snapshot is written, in bytes;
     /// default 64 MiB. Applies in addition to `snapshot_after_entries`.
     ///
-    /// Unless one of the two is below its default, a snapshot also waits for commands of half the
-    /// size of the last one. See
-    /// [`paces_snapshots`](crate::state_machine::OnDiskStateMachine::paces_snapshots).
+    /// A snapshot that is due by entries or bytes also waits for commands of half the size of the
+    /// last one, unless this is below its default or `snapshot_after_entries` is from 1 to 49,999.
     pub snapshot_after_bytes: u64,
     /// Share of time, in percent, that snapshot writing may use while entries are being applied;
     /// from 1 to 100, default 25. It pauses for the rest, because commands need the same
@@ -264,7 +277,7 @@ impl Default for Config {
             max_pending_proposals: 16_384,
             max_pending_bytes: 128 << 20,
             readable_version: 1,
-            snapshot_after_entries: 50_000,
+            snapshot_after_entries: 0,
             snapshot_after_bytes: 64 << 20,
             snapshot_share_percent: 25,
             keep_entries: 10_000,
@@ -371,6 +384,11 @@ impl Config {
         TimeScale(self.max_round_trip())
     }
 
+    /// Returns `snapshot_after_entries`, unless it is left to the node.
+    pub(crate) fn chosen_snapshot_entries(&self) -> Option<u64> {
+        (self.snapshot_after_entries > 0).then_some(self.snapshot_after_entries)
+    }
+
     /// Returns the interval at which heartbeats are really sent.
     pub(crate) fn effective_heartbeat_interval(&self) -> Duration {
         self.heartbeat_interval.min(self.election_timeout_max / 3)
@@ -452,7 +470,6 @@ impl Config {
         require(self.max_pending_proposals > 0, "max_pending_proposals", "must not be 0")?;
         require(self.max_pending_bytes > 0, "max_pending_bytes", "must not be 0")?;
         require(self.readable_version > 0, "readable_version", "must not be 0")?;
-        require(self.snapshot_after_entries > 0, "snapshot_after_entries", "must not be 0")?;
         require(self.snapshot_after_bytes > 0, "snapshot_after_bytes", "must not be 0")?;
         let share = (1..=100).contains(&self.snapshot_share_percent);
         require(share, "snapshot_share_percent", "must be between 1 and 100")?;

@@ -235,6 +235,7 @@ impl Engine {
                 .guarded(recovered.engine_state.records.applied, parts.retirement);
         let offers = SnapshotOffers::new(newest);
         let disk = &parts.observer.low_disk;
+        let limits_replays = recovered.is_paced && config.chosen_snapshot_entries().is_none();
         let paced = recovered.is_paced.then(|| progress.volume.pace(config, &offers, disk));
         let config = paced.as_ref().unwrap_or(config);
         let resumed = progress.volume.resume(&**log.store(), &offers, applied.unwrap_or_default());
@@ -252,6 +253,9 @@ impl Engine {
         .writing_snapshots_in(config.snapshot_share_percent);
         applier.needs_reset = recovered.kept.is_some();
         applier.read_state_checksum().await;
+        if limits_replays {
+            applier.limit_replays(config.keep_reply_bytes).await;
+        }
         let images = Arc::new(applier.snapshot_builder());
 
         replay.run(&mut applier, &log, applied, &parts.observer.fatal_error).await?;

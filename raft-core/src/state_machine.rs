@@ -164,9 +164,10 @@ pub trait OnDiskStateMachine: Send + 'static {
         false
     }
 
-    /// Returns whether a snapshot also waits for commands of half the size of the last one, unless
-    /// a threshold is below its default. A large state is then written less often, and the log
-    /// grows longer. The default is true. Return false if a replay of that log would take too long.
+    /// Returns whether the node [paces snapshots](crate::Config::snapshot_after_entries) by the
+    /// sizes of the log and of the state. The state is then written less often, and the log grows
+    /// longer. The default is true. With false, a snapshot follows 50,000 entries or 64 MiB of
+    /// commands, unless other thresholds are set.
     fn paces_snapshots(&self) -> bool {
         true
     }

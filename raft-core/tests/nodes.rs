@@ -78,6 +78,7 @@ mod chaos {
     mod changing;
     mod clocks;
     mod distance;
+    mod due_snapshots;
     mod failover;
     mod feed;
     mod hanging;

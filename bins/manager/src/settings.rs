@@ -176,8 +176,11 @@ impl Settings {
         set(&mut config.bcrypt_cost, self.bcrypt_cost);
         set(&mut config.password_threads, self.password_threads);
         set(&mut config.network_limit.burst, self.attempts_per_network);
-        set(&mut config.node.snapshot_after_entries, self.snapshot_after);
-        config.node.keep_entries = config.node.keep_entries.min(config.node.snapshot_after_entries);
+        if let Some(entries) = self.snapshot_after {
+            require(entries > 0, "--snapshot-after must not be 0")?;
+            config.node.snapshot_after_entries = entries;
+            config.node.keep_entries = config.node.keep_entries.min(entries);
+        }
 
         let is_loopback = self.rest_listen.is_some_and(|it| it.ip().is_loopback());
         let is_published = self.client_addresses.iter().any(|it| !it.trim().is_empty());
@@ -331,14 +334,29 @@ mod tests {
         let mut compared = 0;
         for setting in settings_of::<Settings>(PREFIX) {
             let Some(value) = setting.default.filter(|text| !text.contains(' ')) else { continue };
-            // An address that is given must be free, which the default need not be.
-            if setting.key != "discovery-listen" {
+            // An address that is given must be free, which the default need not be. The default
+            // number of entries is that of the engine for a store that does not pace its snapshots.
+            if setting.key != "discovery-listen" && setting.key != "snapshot-after" {
                 let given = configured(&format!("{} = '{value}'", setting.key));
                 assert_eq!(given, configured(""), "{}", setting.key);
                 compared += 1;
             }
         }
         assert!(compared > 10, "{compared}");
+    }
+
+    #[test]
+    fn only_a_given_number_of_entries_reaches_the_engine_and_shortens_the_kept_log() {
+        let (_directory, files) = certificates();
+        let required = format!("--bootstrap-expect 1 --name a {files}");
+        let entries = |file: &str| {
+            let node = parse(&required, file).unwrap().configure().ok()?.node;
+            Some((node.snapshot_after_entries, node.keep_entries))
+        };
+        assert_eq!(entries(""), Some((0, 10_000)));
+        assert_eq!(entries("snapshot-after = 50000"), Some((50_000, 10_000)));
+        assert_eq!(entries("snapshot-after = 25"), Some((25, 25)));
+        assert_eq!(entries("snapshot-after = 0"), None);
     }
 
     #[test]

@@ -16,6 +16,7 @@ pub(crate) mod progress;
 pub(crate) mod recovery;
 mod repeats;
 pub(crate) mod replay_check;
+mod replay_cost;
 mod replies;
 pub(crate) mod sessions;
 mod skipped;
@@ -31,6 +32,7 @@ pub(crate) mod volume;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _};
@@ -38,6 +40,7 @@ use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use tokio::time::Instant;
 
+use crate::config::SNAPSHOT_ENTRIES;
 use crate::consensus::apply::batch::{BatchError, DecidedBatch, NewerVersion};
 use crate::consensus::apply::batch_size::{BATCH_ENTRIES, BatchSize};
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
@@ -45,6 +48,7 @@ use crate::consensus::apply::history::{Sums, add_commands, add_portable, add_rep
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::progress::Progress;
 use crate::consensus::apply::replay_check::ReplayCheck;
+use crate::consensus::apply::replay_cost::ReplayCost;
 use crate::consensus::apply::sessions::Sessions;
 use crate::consensus::apply::skipped::Skipped;
 use crate::consensus::apply::snapshot_build::{
@@ -84,6 +88,8 @@ pub(crate) struct Applier {
     offers: SnapshotOffers,
     engine_state: EngineState,
     batch_size: BatchSize,
+    /// `None` unless it can make a snapshot due.
+    replay_cost: Option<ReplayCost>,
     /// Highest command version that the state machine reads.
     readable: u32,
     /// Share of time spent on writing a snapshot, in percent.
@@ -128,6 +134,7 @@ impl Applier {
             offers,
             engine_state,
             batch_size: BatchSize::new(),
+            replay_cost: None,
             readable: u32::MAX,
             snapshot_share_percent: 100,
             progress,
@@ -148,10 +155,37 @@ impl Applier {
         Applier { snapshot_share_percent, ..self }
     }
 
+    /// Lets the cost of a replay make a snapshot due. It must precede the first batch.
+    pub(crate) async fn limit_replays(&mut self, keep_reply_bytes: u64) {
+        let snapshot = self.offers.newest().map_or(0, |last| last.upto().index);
+        let applied = self.applied_index();
+        let mut reply_bytes = 0;
+        if let Some(store) = self.progress.store.clone() {
+            let published = blocking(move || Ok(store.published_bytes(snapshot + 1..applied + 1)));
+            reply_bytes = published.await.unwrap_or_default();
+        }
+
+        let offers = self.offers.clone();
+        let entries = applied.saturating_sub(snapshot);
+        self.replay_cost = Some(ReplayCost::new(offers, keep_reply_bytes, entries, reply_bytes));
+    }
+
     /// Takes the checksum of a state that no command has changed since it was opened or restored.
     pub(crate) async fn read_state_checksum(&mut self) {
         let state = self.machine.run(|machine| machine.state_checksums().pop()).await;
         self.progress.history.set_first_state(state.ok().flatten());
+    }
+
+    fn applied_index(&self) -> u64 {
+        self.engine_state.records.applied.map_or(0, |applied| applied.index)
+    }
+
+    /// Counts towards the next snapshot from one that is begun or installed at `index`.
+    fn count_from(&mut self, index: u64) {
+        self.progress.volume.count_from(index);
+        if let Some(cost) = &mut self.replay_cost {
+            cost.clear();
+        }
     }
 
     fn next_batch(&self) -> Batch {
@@ -302,7 +336,24 @@ impl Applier {
         let took = given.elapsed();
         self.observer.metrics.apply.time(took);
         self.progress.pace().add(Pace::of(Load { commands: entries, bytes }, took));
+        self.add_replay_cost(entries, took);
         Ok(committed)
+    }
+
+    /// Counts a committed batch, and requests a snapshot if a replay would cost too much.
+    fn add_replay_cost(&mut self, entries: usize, took: Duration) {
+        let Some(cost) = &mut self.replay_cost else { return };
+        let reply_bytes = self.progress.store.as_ref().map_or(0, |store| store.take_added_bytes());
+        if !cost.add(entries, took, reply_bytes) {
+            return;
+        }
+
+        // A snapshot of a new version ends the rollback, for which the operator needs some time.
+        let newest = self.offers.newest();
+        let is_rollback_open = self.progress.is_rollback_open(self.readable, newest.as_ref());
+        if !is_rollback_open || cost.entries() >= SNAPSHOT_ENTRIES {
+            self.progress.volume.snapshot_due.notify_one();
+        }
     }
 
     /// Keeps the replies of a typed machine in memory, for subscribers and repetitions.
@@ -350,8 +401,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuild {
-        let applied = self.engine_state.records.applied.map_or(0, |it| it.index);
-        self.progress.volume.count_from(applied);
+        self.count_from(self.applied_index());
         self.snapshot_builder()
     }
 
@@ -378,7 +428,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
         self.needs_reset = false;
 
         self.observer.snapshot_installed(file.upto(), file.meta.length, began.elapsed());
-        self.progress.volume.count_from(file.upto().index);
+        self.count_from(file.upto().index);
         self.offers.replace(file);
         self.progress
             .follow(std::mem::take(&mut self.engine_state.skipped), &self.engine_state.records);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use openraft::{SnapshotPolicy, StepDownPolicy};
 
-use crate::config::Config;
+use crate::config::{Config, SNAPSHOT_ENTRIES};
 use crate::error::StartError;
 
 /// Maximum number of entries in one append request. It applies in addition to the limit in bytes,
@@ -18,13 +18,14 @@ const APPLY_JOBS: u64 = 1 << 24;
 /// Returns openraft's configuration. Fails if openraft rejects the values.
 pub(crate) fn settings(config: &Config) -> Result<openraft::Config, StartError> {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    let snapshot_entries = config.chosen_snapshot_entries().unwrap_or(SNAPSHOT_ENTRIES);
     let settings = openraft::Config {
         cluster_name: String::new(),
         heartbeat_interval: millis(config.heartbeat_interval),
         election_timeout_min: millis(config.election_timeout_min),
         election_timeout_max: millis(config.election_timeout_max),
         max_payload_entries: APPEND_ENTRIES,
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_after_entries),
+        snapshot_policy: SnapshotPolicy::LogsSinceLast(snapshot_entries),
         // openraft never purges on its own: `snapshot/compaction.rs` does it.
         max_in_snapshot_log_to_keep: u64::MAX,
         // `timer.rs` silences a leader that has lost its quorum.
@@ -43,4 +44,18 @@ pub(crate) fn settings(config: &Config) -> Result<openraft::Config, StartError> 
         ..openraft::Config::default()
     };
     settings.validate().map_err(|error| StartError::Engine(error.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `Volume::pace` replaces the number for a store that paces its snapshots.
+    #[test]
+    fn without_pacing_a_snapshot_follows_50_000_entries_unless_a_number_is_set() {
+        let policy = |config: Config| settings(&config).unwrap().snapshot_policy;
+        assert_eq!(policy(Config::default()), SnapshotPolicy::LogsSinceLast(50_000));
+        let few = Config { snapshot_after_entries: 70, ..Config::default() };
+        assert_eq!(policy(few), SnapshotPolicy::LogsSinceLast(70));
+    }
 }

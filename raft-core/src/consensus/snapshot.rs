@@ -27,8 +27,8 @@ impl Engine {
         self.raft.trigger().snapshot().await.is_ok()
     }
 
-    /// Waits until enough bytes were applied to write a new snapshot, or until the last one is
-    /// found to be damaged.
+    /// Waits until the applied entries call for a new snapshot, or until the last one is found to
+    /// be damaged.
     pub(crate) async fn snapshot_due(&self) {
         tokio::select! {
             () = self.progress.volume.snapshot_due.notified() => {}

@@ -23,7 +23,7 @@ pub(crate) mod restored;
 mod segments;
 
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 
@@ -37,7 +37,7 @@ use crate::storage::disk_space::LowDisk;
 use crate::storage::replies::earlier::EarlierReplies;
 use crate::storage::replies::record::{Author, ReplyRecord};
 use crate::storage::replies::segments::{
-    DIRECTORY, Location, RECORD_MAX_BYTES, SEGMENT_BYTES, Segments,
+    DIRECTORY, Location, RECORD_MAX_BYTES, SEGMENT_BYTES, SUFFIX, Segments,
 };
 
 /// Size of the buffered records from which they are written, in bytes. It spreads the change to a
@@ -88,6 +88,8 @@ pub(crate) struct ReplyStore {
     segments: Mutex<Segments>,
     /// Whether a failure has been logged since the last sync.
     has_warned: AtomicBool,
+    /// Size of the records that were added since it was last taken.
+    added_bytes: AtomicU64,
 }
 
 #[derive(Default)]
@@ -114,10 +116,13 @@ impl ReplyStore {
         let segments = Segments::stage(disk, directory, parts.salt(), author);
         parts.task_errors.record("replies", "open the store of replies", &segments);
         let segments = segments.inspect_err(warn).ok()?.into();
-        Some(
-            ReplyStore { parts, buffer: Mutex::default(), segments, has_warned: false.into() }
-                .into(),
-        )
+        Some(Arc::new(ReplyStore {
+            parts,
+            buffer: Mutex::default(),
+            segments,
+            has_warned: AtomicBool::default(),
+            added_bytes: AtomicU64::default(),
+        }))
     }
 
     /// Returns `false` if nothing is to be kept.
@@ -140,9 +145,25 @@ impl ReplyStore {
     /// Buffers the records of commands that follow all earlier ones.
     pub(crate) fn add(&self, mut records: Vec<ReplyRecord>) {
         records.retain(|record| record.encoded_len() <= RECORD_MAX_BYTES);
+        let bytes: usize = records.iter().map(ReplyRecord::encoded_len).sum();
+        self.added_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+
         let mut buffer = lock(&self.buffer);
-        buffer.bytes += records.iter().map(ReplyRecord::encoded_len).sum::<usize>();
+        buffer.bytes += bytes;
         buffer.records.append(&mut records);
+    }
+
+    /// Returns the size of the records that were added since the last call.
+    pub(crate) fn take_added_bytes(&self) -> u64 {
+        self.added_bytes.swap(0, Ordering::Relaxed)
+    }
+
+    /// Returns the size of the published files that begin at one of these indexes. Blocks.
+    pub(crate) fn published_bytes(&self, indexes: Range<u64>) -> u64 {
+        let files = &self.parts.files;
+        let listed = segments::list(&**files.disk(), &files.directory().join(DIRECTORY), SUFFIX);
+        let listed = self.report(listed).unwrap_or_default();
+        listed.iter().filter(|file| indexes.contains(&file.first)).map(|file| file.bytes).sum()
     }
 
     /// Writes the buffer if it is full.

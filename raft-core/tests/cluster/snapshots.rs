@@ -30,6 +30,7 @@ async fn a_large_store_is_not_copied_again_for_a_short_log_even_with_a_raised_th
     let kept = Kept::default();
     let plan = testing::Cluster::of(1).log(LogKind::Memory).configure(|_, config| {
         steady(config);
+        config.snapshot_after_entries = 50_000;
         config.snapshot_after_bytes *= 16;
     });
     let store = kept.clone();

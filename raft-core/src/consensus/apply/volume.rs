@@ -8,9 +8,13 @@ use raft_core_base::log::LogStore;
 use raft_core_wire::position::Position;
 use tokio::sync::Notify;
 
-use crate::config::Config;
+use crate::config::{Config, SNAPSHOT_ENTRIES};
 use crate::storage::disk_space::LowDisk;
 use crate::storage::snapshot::offer::SnapshotOffers;
+
+/// Size that an entry counts for at least, unless a number of entries is set. The tiniest command
+/// also has a head in the log, and a place in the log's index.
+const ENTRY_BYTES_MIN: u64 = 64;
 
 /// Divides the applied commands into stretches of at least
 /// `stretch_bytes`. At the end of each, a snapshot is due, unless a [`Pace`] decides that.
@@ -72,17 +76,18 @@ impl Volume {
         Volume { stretch_bytes, stretches: Mutex::default(), snapshot_due: Notify::new() }
     }
 
-    /// Sets a [`Pace`], unless the application has asked for a shorter log with a threshold below
-    /// its default. Returns the configuration for openraft, which then no longer counts entries.
+    /// Sets a [`Pace`], unless the application has asked for a shorter log with a low threshold.
+    /// Returns the configuration for openraft, which then no longer counts entries.
     pub(crate) fn pace(
         &self,
         config: &Config,
         offers: &SnapshotOffers,
         disk: &Arc<LowDisk>,
     ) -> Config {
-        let default = Config::default();
-        if config.snapshot_after_entries < default.snapshot_after_entries
-            || config.snapshot_after_bytes < default.snapshot_after_bytes
+        let after_bytes = config.snapshot_after_bytes;
+        let after_entries =
+            config.chosen_snapshot_entries().unwrap_or(after_bytes / ENTRY_BYTES_MIN);
+        if after_entries < SNAPSHOT_ENTRIES || after_bytes < Config::default().snapshot_after_bytes
         {
             return config.clone();
         }
@@ -90,8 +95,8 @@ impl Volume {
         self.stretches().pace = Some(Pace {
             offers: offers.clone(),
             disk: Arc::clone(disk),
-            after_entries: config.snapshot_after_entries,
-            after_bytes: config.snapshot_after_bytes,
+            after_entries,
+            after_bytes,
             index: offers.newest().map_or(0, |last| last.upto().index),
             bytes: 0,
         });
@@ -164,7 +169,8 @@ mod tests {
         let meta = SnapshotMeta { length, ..SnapshotMeta::default() };
         let offers = SnapshotOffers::new(Some(SnapshotFile::unread("last".into(), meta)));
         let volume = Volume::new(config.snapshot_after_bytes);
-        let left = volume.pace(config, &offers, &Arc::new(disk)).snapshot_after_entries;
+        let left = volume.pace(config, &offers, &Arc::new(disk));
+        let left = left.chosen_snapshot_entries().unwrap_or(SNAPSHOT_ENTRIES);
         let due = (1..=2048).filter(|batch| {
             volume.add(MIB, batch * 1000);
             volume.snapshot_due.notified().now_or_never().is_some()
@@ -177,12 +183,27 @@ mod tests {
         let count = |config, length| count(&config, length, LowDisk::default());
         let default = Config::default;
         assert_eq!(count(default(), 1024 * MIB), (4, u64::MAX));
-        assert_eq!(count(default(), 1000), (40, u64::MAX));
+        assert_eq!(count(default(), 1000), (32, u64::MAX));
 
+        let usual_entries = || Config { snapshot_after_entries: 50_000, ..default() };
+        assert_eq!(count(usual_entries(), 1024 * MIB), (4, u64::MAX));
+        assert_eq!(count(usual_entries(), 1000), (40, u64::MAX));
         let few_entries = Config { snapshot_after_entries: 70, ..default() };
         assert_eq!(count(few_entries, 1024 * MIB), (32, 70));
         let few_bytes = Config { snapshot_after_bytes: 32 * MIB, ..default() };
         assert_eq!(count(few_bytes, 1024 * MIB), (64, 50_000));
+    }
+
+    #[test]
+    fn a_million_tiny_commands_make_a_snapshot_due() {
+        let config = Config::default();
+        let volume = Volume::new(config.snapshot_after_bytes);
+        volume.pace(&config, &SnapshotOffers::default(), &Arc::default());
+        let first = (1..=2048).find(|batch| {
+            volume.add(10 * 1024, batch * 1024);
+            volume.snapshot_due.notified().now_or_never().is_some()
+        });
+        assert_eq!(first, Some(1024));
     }
 
     #[test]
@@ -208,7 +229,7 @@ mod tests {
 
     #[test]
     fn a_snapshot_is_not_postponed_into_the_room_that_it_needs() {
-        for (free_mib, snapshots) in [(1636, 4), (1635, 40), (0, 40)] {
+        for (free_mib, snapshots) in [(1636, 4), (1635, 32), (0, 32)] {
             let disk = LowDisk::default();
             let space = Space { free_bytes: free_mib * MIB, total_bytes: 10_000 * MIB };
             disk.record(space, space, WaterMarks::new(100 * MIB, 5));
@@ -228,7 +249,7 @@ mod tests {
             let volume = Volume::new(u64::MAX);
             volume.pace(&Config::default(), &offers, &Arc::default());
             volume.resume(&log, &offers, Position { term: 1, index }).unwrap();
-            volume.add(1, 50_000);
+            volume.add(1, 1 << 20);
             assert_eq!(volume.snapshot_due.notified().now_or_never().is_some(), is_due);
         }
     }
