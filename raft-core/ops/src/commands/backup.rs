@@ -6,7 +6,8 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use clap::Args;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Command, FromArgMatches};
 use raft_core::Position;
 use raft_core::offline::backup::BackupSummary;
 use serde_json::{Value, json};
@@ -38,6 +39,9 @@ pub struct BackupArgs {
     #[arg(id = "action:scheduled", long = "scheduled")]
     #[arg(conflicts_with_all = ["file", "limit", "before", "snapshot", "with_log"])]
     scheduled: bool,
+    // It precedes the flag, because clap forgets the source of a value that it has handed out.
+    #[command(flatten)]
+    source: RecipientsSource,
     /// Encrypt the backup to these public keys from `age-keygen`, separated by commas, or give
     /// `none` for a plain one [default: those of the settings, or else of the running member].
     #[arg(long, value_name = "PUBLIC_KEYS")]
@@ -60,6 +64,36 @@ pub struct BackupArgs {
     with_log: bool,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RecipientsSource {
+    CommandLine,
+    Settings,
+}
+
+impl FromArgMatches for RecipientsSource {
+    fn from_arg_matches(found: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(match found.value_source("backup_recipients") {
+            Some(ValueSource::CommandLine) => RecipientsSource::CommandLine,
+            _ => RecipientsSource::Settings,
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, found: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(found)?;
+        Ok(())
+    }
+}
+
+impl Args for RecipientsSource {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
 /// Parses a number of bytes: `500k`, `20M`, `1G`.
 fn rate(text: &str) -> Result<u64, String> {
     let bytes = raft_core_base::input::bytes(text).filter(|bytes| *bytes > 0);
@@ -76,8 +110,8 @@ impl BackupArgs {
             !file.to_string_lossy().contains("://"),
             "only `serve --backup-url` uploads; name a file, or - for a pipe"
         );
-        let recipients = Box::pin(choose_recipients(&backup_recipients, program, &target)).await?;
-        let to = Output { file, recipients };
+        let chosen = choose_recipients(&backup_recipients, self.source, program, &target);
+        let to = Output { file, recipients: Box::pin(chosen).await? };
         if to.recipients.is_unset() && !to.is_standard() {
             plaintext::check_file(&to.file).await?;
         }
@@ -126,15 +160,17 @@ impl BackupArgs {
     }
 }
 
-/// Returns the choice of the command or its settings, or else that of the running node.
+/// Returns the choice of the command or its settings, or else that of the running node. A `none` in
+/// the settings yields to the node's keys, because the node's own flags may have overridden it.
 async fn choose_recipients(
     given: &[String],
+    source: RecipientsSource,
     program: Program,
     target: &Target,
 ) -> anyhow::Result<Recipients> {
     let parse = |texts: &[String]| Recipients::parse(texts).context("--backup-recipients");
     let given = parse(given)?;
-    if !given.is_unset() {
+    if !given.is_empty() || (!given.is_unset() && source == RecipientsSource::CommandLine) {
         return Ok(given);
     }
 
@@ -145,7 +181,7 @@ async fn choose_recipients(
         Err(error) if error.is::<AdminError>() => Vec::new(),
         Err(error) => return Err(error),
     };
-    parse(&running)
+    if running.is_empty() { Ok(given) } else { parse(&running) }
 }
 
 async fn make_scheduled(of: &Particulars, target: &Target) -> anyhow::Result<ExitCode> {

@@ -32,6 +32,8 @@ fn a_backup_by_hand_has_the_keys_of_the_running_node() {
         assert!(site.command("backup -").output().unwrap().stdout.starts_with(b"age-encryption"));
         site.ends("backup chosen.backup --backup-recipients none", 0, "Wrote");
         assert!(!is_encrypted(site, "chosen.backup"));
+        fs::write(site.path("own.toml"), "backup-recipients = 'none'").unwrap();
+        site.ends("backup overridden.backup --config own.toml", 0, "It is encrypted");
         drop(node);
 
         site.ends("backup stopped.backup", 1, "beside encrypted ones");
