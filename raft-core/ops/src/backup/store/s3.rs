@@ -31,7 +31,8 @@ const PART_BYTES: u64 = 8 << 20;
 /// Number of parts to aim for at most. S3 takes 10,000, and the size is only an estimate.
 const PARTS: u64 = 4000;
 
-/// Time for a page of pieces. A bucket with versioning walks over all deleted ones before it.
+/// Time to list or delete a page of names. A bucket with versioning walks over all deleted objects
+/// before the page, and some stores take over a minute for a thousand deletions.
 const PAGE_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Retries of the parts of an upload. They span at least a minute, because all earlier parts are
@@ -214,7 +215,7 @@ impl Bucket {
         }
 
         let deletions = self.client.delete_stream(stream::iter(paths).boxed());
-        match answer(deletions.try_collect::<Vec<_>>()).await.map(drop) {
+        match answer_within(PAGE_TIMEOUT, deletions.try_collect::<Vec<_>>()).await.map(drop) {
             Err(error) if error.to_string().contains("AccessDenied") => {
                 Err(io::Error::new(io::ErrorKind::PermissionDenied, error).into())
             }
@@ -276,8 +277,24 @@ impl Write for Outgoing {
 #[cfg(test)]
 mod tests {
     use object_store::memory::InMemory;
+    use object_store::throttle::{ThrottleConfig, ThrottledStore};
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_store_may_take_over_a_minute_to_delete_a_page_of_names() {
+        let wait_delete_per_call = Duration::from_millis(80);
+        let slow = ThrottleConfig { wait_delete_per_call, ..ThrottleConfig::default() };
+        let store = Arc::new(ThrottledStore::new(InMemory::new(), slow));
+        let bucket = Bucket::new(Box::new(move |_, _| Ok(store.clone())), "a").unwrap();
+        let names = Vec::from_iter((0..1000).map(|number| format!("log/{number}")));
+        for name in &names {
+            bucket.client.put(&bucket.path(name).unwrap(), PutPayload::new()).await.unwrap();
+        }
+
+        bucket.delete(&names).await.unwrap();
+        assert!(bucket.files_after("", "", |_| true).await.unwrap().is_empty());
+    }
 
     #[tokio::test]
     async fn only_a_backup_that_was_written_to_its_end_becomes_an_object() {

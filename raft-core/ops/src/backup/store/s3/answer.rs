@@ -6,7 +6,7 @@ use anyhow::{Result, anyhow};
 use telegraph_proto::diagnosis::with_causes;
 use tokio::time::timeout;
 
-/// Time for any answer but that to a part, or to a listing of pieces.
+/// Time for any answer but that to a part, a deletion, or a listing of archive segments.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) async fn answer<T>(call: impl Future<Output = object_store::Result<T>>) -> Result<T> {
