@@ -147,7 +147,8 @@ fn raft_core_pins_every_crate_of_openraft() {
     let metadata = crates::metadata(&root());
     let locked = metadata["packages"].as_array().unwrap();
     let ours = locked.iter().find(|package| package["name"] == "raft-core").unwrap();
-    let engine = locked.iter().filter(|it| it["name"].as_str().unwrap().starts_with("openraft"));
+    let is_engine = |name: &str| name.starts_with("openraft") || name == "quorum-set";
+    let engine = locked.iter().filter(|it| is_engine(it["name"].as_str().unwrap()));
     assert!(engine.clone().count() > 1);
     for package in engine {
         let (name, pin) = (&package["name"], format!("={}", package["version"].as_str().unwrap()));
