@@ -16,7 +16,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           # The mixed-release tests build earlier commits.
           fetch-depth: 0
@@ -24,4 +24,10 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
       # Stages install packages, and create network namespaces and loop devices.
-      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ github.event_name == 'schedule' && '--full' || '' }}
+      - if: github.event_name != 'schedule'
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run
+      # The stage `kubernetes` needs control groups of version 1, which these runners lack.
+      - if: github.event_name == 'schedule'
+        run: |
+          mapfile -t stages < <(.ci/run --list | awk '$1 != "kubernetes" { print $1 }')
+          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run --full "${stages[@]}"
