@@ -526,6 +526,21 @@ test_no_stack_file_offers_to_deploy_it_over_the_settings_of_up() {
   ends 1 '^$' grep 'docker stack deploy' "$scripts"/stack*.yml
 }
 
+test_add_person_gives_caddy_the_port_that_compose_reads_or_refuses() {
+  local web=$work/web
+  mkdir -p "$web/tools"
+  cp "$scripts/telegraph-web/add-person.sh" "$web"
+  printf '#!/bin/sh\n' >"$web/tools/docker"
+  chmod +x "$web/tools/docker"
+
+  printf '\xef\xbb\xbfTELEGRAPH_WEB_PORT=8443\r\nTELEGRAPH_WEB_HOST=chat.example.org\r\n' >"$web/.env"
+  ends 0 '^$' env "PATH=$web/tools:$PATH" "$web/add-person.sh" --apply
+  ends 0 '^https://chat.example.org:8443 ' grep https "$web/people.caddy"
+
+  echo "TELEGRAPH_WEB_PORT=\${HTTPS}" >>"$web/.env"
+  ends 2 'TELEGRAPH_WEB_PORT in .env without a variable' env "PATH=$web/tools:$PATH" "$web/add-person.sh" --apply
+}
+
 for name in $(compgen -A function test_); do
   ("$name")
   echo "ok  $name"

@@ -24,10 +24,18 @@ docker compose version >/dev/null 2>&1 || tool=(docker-compose)
 command -v "${tool[0]}" >/dev/null || fail "this needs Docker with Compose: install both"
 compose() { "${tool[@]}" "$@" </dev/null; }
 
-# Prints a variable of the environment, or else of .env.
+# Prints a variable of the environment, or else of .env, which may begin with a byte order mark.
 setting() {
-  printenv "$1" || [[ ! -f .env ]] ||
-    sed -En "s/^\s*(export\s+)?$1\s*=\s*[\"']?([^\"'#[:space:]]*).*/\2/p" .env | tail -n 1
+  printenv "$1" || [[ ! -f .env ]] || sed $'1s/^\xef\xbb\xbf//' .env |
+    sed -En "s/^\s*(export\s+)?$1\s*=\s*[\"']?([^\"'#[:space:]]*).*/\2/p" | tail -n 1
+}
+
+# The same for a value that this script uses itself. Only Compose replaces the variables in one.
+literal() {
+  local value
+  value=$(setting "$1")
+  [[ $value != *'$'* ]] || fail "write $1 in .env without a variable, which this script cannot replace" 2
+  echo "$value"
 }
 
 # Prints a line of name, host and peer port for each person.
@@ -132,9 +140,9 @@ add() {
 [[ $* == --apply || $# == [23] ]] || { usage >&2; exit 2; }
 exec 9<.
 flock 9
-own_host=$(setting TELEGRAPH_WEB_HOST)
-web_port=$(setting TELEGRAPH_WEB_PORT)
-own_port=$(setting TELEGRAPH_PEER_PORT)
+own_host=$(literal TELEGRAPH_WEB_HOST)
+web_port=$(literal TELEGRAPH_WEB_PORT)
+own_port=$(literal TELEGRAPH_PEER_PORT)
 own_port=${own_port:-7100}
 [[ -n $own_host ]] || fail "set TELEGRAPH_WEB_HOST in .env first" 2
 for file in {docker-,}compose.override.y{a,}ml; do
