@@ -325,7 +325,7 @@ compare_history() {
 locate_here() {
   file=$(realpath "$file")
   if [[ -f $file ]] && ((${#moment[@]})); then
-    # The name of the folder shows the history, and the pieces lie within it.
+    # The name of the folder shows the history, and the segments lie within it.
     send_from_here "$(dirname "$file")"
     path+=/${file##*/}
   else

@@ -233,12 +233,12 @@ test_each_layout_pins_all_its_voters() {
 }
 
 test_a_moment_that_cannot_be_reached_stops_no_manager() {
-  mock_job() { [[ $* != *'volume pack '*'--before=2027-01-02 14:05:00Z' ]] || { echo 'a piece is missing' >&2; return 1; }; }
+  mock_job() { [[ $* != *'volume pack '*'--before=2027-01-02 14:05:00Z' ]] || { echo 'a segment is missing' >&2; return 1; }; }
   export -f mock_job
   export TELEGRAPH_BACKUP_URL=s3://bucket
   local place
   for place in b:/backups s3://bucket; do
-    ends 1 '^a piece is missing$' "$work/data.sh" restore "$place" --before '2027-01-02 14:05:00Z' --yes
+    ends 1 '^a segment is missing$' "$work/data.sh" restore "$place" --before '2027-01-02 14:05:00Z' --yes
   done
   ends 2 'only one of them' "$work/data.sh" restore b:/backups --latest --until T1-I2
   ends 2 'only restore' "$work/data.sh" recover --before T1-I2

@@ -182,7 +182,7 @@ case_locked_bucket_with_outage() {
   eventually says '^0$' metric 'host_unarchived_seconds{location="bucket"}'
   says '\["alice","bob"\]' archived
 
-  echo "Retention removes the first piece, and the oldest backup that it keeps still reaches the end."
+  echo "Retention removes the first segment, and the oldest backup that it keeps still reaches the end."
   eventually says 'error: 404' s3 "$first" --head
   buy carol
   first=$(seats backups "$url" --json | jq --slurp --raw-output 'first.file')

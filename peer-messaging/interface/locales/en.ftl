@@ -391,7 +391,7 @@ ui-you = You
 ui-queued = queued
 ui-serving = Telegraph runs until Ctrl-C. If your browser does not show it, open the last link below.
     Each link works once, and is then followed by a new one.
-ui-port-taken = Another program has taken port { $port }, so the page moves. Copy any unsent text from an old tab, and close it without reloading.
+ui-port-taken = Another program has taken port { $port }, so the web UI moves. Copy any unsent text from an old tab, and close it without reloading.
 ui-needs-link = To open this page, run “telegraph web” and use the link that it prints.
 ui-elsewhere = Telegraph works in one tab at a time.
 ui-use-here = Open Telegraph here
@@ -604,7 +604,7 @@ ui-screen-no-candidate = Nothing to complete
 ui-screen-more = … and { $count } more
 ui-until = valid until
 error-running = `telegraph web`, `chat` or `run` is running with this profile already: use that, or end it first
-error-page-port = cannot serve the page: choose another --page-port ({ $why })
+error-page-port = cannot serve the web UI: choose another --page-port ({ $why })
 error-code-group = That is not the end of the recovery code. Check what you have written down.
 error-needs-terminal = `telegraph chat` needs a terminal: `telegraph run` is for scripts and pipes
 error-key-name = { $path }: "{ $key }" is not a key such as ctrl+n, alt+shift+up or f2

@@ -698,7 +698,7 @@ ui-you = Tú
 ui-queued = en cola
 ui-serving = Telegraph funciona hasta Ctrl-C. Si tu navegador no lo muestra, abre el último enlace de abajo.
     Cada enlace sirve una vez, y entonces aparece otro.
-ui-port-taken = Otro programa ha ocupado el puerto { $port }, así que la página cambia de puerto. Copia el texto sin enviar de la pestaña anterior y ciérrala sin recargarla.
+ui-port-taken = Otro programa ha ocupado el puerto { $port }, así que la interfaz web cambia de puerto. Copia el texto sin enviar de la pestaña anterior y ciérrala sin recargarla.
 ui-needs-link = Para abrir esta página, ejecuta «telegraph web» y usa el enlace que muestra.
 ui-elsewhere = Telegraph funciona en una sola pestaña a la vez.
 ui-use-here = Abrir Telegraph aquí
@@ -870,10 +870,10 @@ ui-keys-number = Conversación por su posición
 ui-keys-arrows = Recorrer los mensajes, desde el campo vacío
 ui-keys-escape = Cerrar, o volver a escribir
 ui-keys-mac = En un Mac, ⌘ sustituye a Ctrl.
-help--page-port = Puerto de la página en 127.0.0.1; 0 para uno nuevo cada vez. Si no se indica, el de la última vez
+help--page-port = Puerto de la interfaz web en 127.0.0.1; 0 para uno nuevo cada vez. Si no se indica, el de la última vez
 help--no-open = Solo muestra el enlace, sin abrir el navegador
-help--lock-after = Tiempo sin actividad tras el cual la página pide la contraseña, como 5m, u off
-help--theme = Colores de la pantalla: terminal, dark, light, contrast o none. La variable NO_COLOR los desactiva
+help--lock-after = Tiempo sin actividad tras el cual la interfaz web pide la contraseña, como 5m, u off
+help--theme = Colores de la TUI: terminal, dark, light, contrast o none. La variable NO_COLOR los desactiva
 help-web = Abre Telegraph en tu navegador y permanece en línea. Empieza aquí: también crea la cuenta
 help-chat = Muestra tus conversaciones en todo el terminal y permanece en línea
 ui-next = Conversación siguiente
@@ -917,7 +917,7 @@ ui-screen-no-candidate = Nada que completar
 ui-screen-more = … y { $count } más
 ui-until = válida hasta
 error-running = `telegraph web`, `chat` o `run` ya está en marcha con este perfil: úsalo, o termínalo antes
-error-page-port = no se puede servir la página: elige otro --page-port ({ $why })
+error-page-port = no se puede servir la interfaz web: elige otro --page-port ({ $why })
 error-code-group = Ese no es el final del código de recuperación. Revisa lo que has anotado.
 error-needs-terminal = `telegraph chat` necesita un terminal: `telegraph run` sirve para guiones y tuberías
 error-key-name = { $path }: "{ $key }" no es una tecla como ctrl+n, alt+shift+up o f2
@@ -1095,7 +1095,7 @@ help-browsers-revoke--all = Revoca todos los navegadores y enlaces
 ## Ways between people
 
 help--relay = Usa el repetidor del servidor cuando no hay camino directo. Ve quién habla, no lo que se dice
-help--pictures = Si la página acepta sin preguntar las imágenes pequeñas de los contactos, dentro de una cuota. Con --remote-url, también otros archivos pequeños
+help--pictures = Si la interfaz web acepta sin preguntar las imágenes pequeñas de los contactos, dentro de una cuota. Con --remote-url, también otros archivos pequeños
 path =
     { $path ->
         [direct] conexión directa

@@ -2,7 +2,7 @@
 
 use ratatui::style::{Color, Style};
 
-/// Colours of the screen. The variable `NO_COLOR` turns them off.
+/// Colours of the TUI. The variable `NO_COLOR` turns them off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 #[expect(missing_docs, reason = "they would become part of the help")]
 #[non_exhaustive]

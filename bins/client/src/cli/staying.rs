@@ -49,17 +49,17 @@ pub(crate) struct RunSettings {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct PageSettings {
-    /// Port of the page on 127.0.0.1; 0 for a new one each time [default: that of the last time]
+    /// Port of the web UI on 127.0.0.1; 0 for a new one each time [default: that of the last time]
     #[arg(long, value_name = "PORT", env = "TELEGRAPH_PAGE_PORT")]
     pub(crate) page_port: Option<u16>,
     /// Only prints the link, instead of opening the browser.
     #[arg(long, env = "TELEGRAPH_NO_OPEN", value_parser = BoolishValueParser::new())]
     pub(crate) no_open: bool,
-    /// Time without input after which the page asks for the password, such as 5m, or off.
+    /// Time without input after which the web UI asks for the password, such as 5m, or off.
     #[arg(long, value_name = "DURATION", env = "TELEGRAPH_LOCK_AFTER")]
     #[arg(default_value = "15m", value_parser = parse_duration)]
     pub(crate) lock_after: u32,
-    /// Whether the page accepts small pictures of contacts without asking, within a quota. With
+    /// Whether the web UI accepts small pictures of contacts without asking, within a quota. With
     /// --remote-url, also other small files.
     #[arg(long, env = "TELEGRAPH_PICTURES", value_name = "on|off")]
     #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
@@ -71,7 +71,7 @@ pub(crate) struct PageSettings {
 
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct ScreenSettings {
-    /// Colours of the screen. The variable NO_COLOR turns them off.
+    /// Colours of the TUI. The variable NO_COLOR turns them off.
     #[arg(long, value_enum, default_value = "terminal", env = "TELEGRAPH_THEME")]
     pub(crate) theme: Theme,
 }

@@ -304,7 +304,7 @@ impl BackupPlan {
     /// Writes the metrics of the uploads and of the archived log, if there are any.
     pub fn expose(&self, node: &Node, page: &mut Page) {
         if let Some(every) = self.locations().find_map(|it| it.log_every) {
-            let help = "Time between two pieces of the archived log.";
+            let help = "Time between two archive segments.";
             page.gauge("log_archive_period_seconds", "", help, every.as_secs_f64());
             for archive in self.locations() {
                 let kind = if archive.is_bucket() { "bucket" } else { "directory" };

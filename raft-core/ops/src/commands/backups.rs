@@ -132,7 +132,7 @@ fn print_chains(location: &Path, shelf: &Shelf) {
         let folder = history.path(location);
         let chains = history.chains();
         if chains.is_empty() {
-            warning(&format!("{} has pieces of the log, but no backup.", folder.display()));
+            warning(&format!("{} has archive segments, but no backup.", folder.display()));
         }
         // A backup without pieces has only its own moment, and its own row.
         for chain in chains.iter().filter(|it| it.first != it.last) {
@@ -148,7 +148,7 @@ fn print_chains(location: &Path, shelf: &Shelf) {
         }
         if let Some(chain) = chains.last().filter(|it| it.last < history.end()) {
             warning(&format!(
-                "a piece of the log in {} is missing after {}. If the cluster runs, use `backup \
+                "an archive segment in {} is missing after {}. If the cluster runs, use `backup \
                  --scheduled`.",
                 folder.display(),
                 chain.last
@@ -161,7 +161,10 @@ fn print_chains(location: &Path, shelf: &Shelf) {
     }
     if let Some(stray) = shelf.strays().first() {
         let stray = shelf.path(stray);
-        warning(&format!("some pieces belong to no history, such as {}.", stray.display()));
+        warning(&format!(
+            "some archive segments belong to no history, such as {}.",
+            stray.display()
+        ));
     }
 }
 

@@ -136,7 +136,7 @@ impl Join {
         let reader = BackupReader::of_any_kind(piece, name)?;
         let head = &reader.head;
         let (Some(follows), None) = (head.follows, &head.snapshot) else {
-            return Err(OfflineError::refused(name, "is not a piece of the archived log"));
+            return Err(OfflineError::refused(name, "is not an archive segment"));
         };
 
         // A list of members leads to the same cluster id each time it is installed. But within one

@@ -82,7 +82,8 @@ pub(super) async fn joinable(
 
     let mut all = Vec::new();
     for piece in concerned {
-        let unread = || format!("{found}. To do without this piece, move it out of that folder");
+        let unread =
+            || format!("{found}. To do without this archive segment, move it out of that folder");
         let digest = read(route, &piece, identity).await?.with_context(unread)?;
         all.push((piece, digest));
     }

@@ -177,7 +177,7 @@ impl Rewind<'_> {
                     break;
                 }
                 let fault = if is_damage(&error) { "is unusable" } else { "was not read" };
-                return Err(error.context(format!("a piece of the log {fault}. {}", advice(last))));
+                return Err(error.context(format!("an archive segment {fault}. {}", advice(last))));
             }
         }
         Ok(join)
@@ -224,7 +224,7 @@ fn add(join: &mut Join, input: Result<Input>, identity: Option<Identity>) -> Res
 pub(super) fn check_no_gap(last: Position, end: Position) -> Result<()> {
     ensure!(
         last.index >= end.index,
-        "a piece of the log is missing after {last}, although the history goes on to {end}. {}",
+        "an archive segment is missing after {last}, although the history goes on to {end}. {}",
         advice(last)
     );
     Ok(())

@@ -238,7 +238,7 @@ impl Shelf {
         let strays = self.strays();
         let Some(last) = strays.iter().max_by_key(|name| end_of(name)) else { return Ok(()) };
         let found = format!(
-            "{} is a piece of the log that belongs to no history ({} in all)",
+            "{} is an archive segment that belongs to no history ({} in all)",
             self.path(last).display(),
             strays.len()
         );
@@ -247,11 +247,11 @@ impl Shelf {
         let end = copies.map(|it| it.last).max().unwrap_or_default();
         ensure!(
             moment != Moment::Latest || end_of(last) <= end,
-            "{found}, and it goes on to {}. Put such pieces into a folder `log` beside their \
+            "{found}, and it goes on to {}. Put such segments into a folder `log` beside their \
              backup. To do without them, name a backup or a moment",
             end_of(last)
         );
-        warning(&format!("{found}. Such pieces are left out."));
+        warning(&format!("{found}. Such segments are left out."));
         Ok(())
     }
 
@@ -259,12 +259,14 @@ impl Shelf {
     async fn warn_of_strays(&mut self) {
         match outline(&self.store, NO_ID, Depth::All).await {
             Ok(all) => self.inventory = all.inventory,
-            Err(error) => warning(&format!("misplaced pieces were not looked for: {error:#}.")),
+            Err(error) => {
+                warning(&format!("misplaced archive segments were not looked for: {error:#}."));
+            }
         }
         if let Some(stray) = self.strays().last() {
             warning(&format!(
-                "some pieces belong to no history, and are left out, such as {}. Put them into the \
-                 folder `log` beside their backup.",
+                "some archive segments belong to no history, and are left out, such as {}. Put \
+                 them into the folder `log` beside their backup.",
                 self.path(stray).display()
             ));
         }
@@ -312,14 +314,14 @@ impl Shelf {
         // The latest state is never that of an older history, even if the newest has no backup.
         ensure!(
             !best.backups.is_empty(),
-            "{} has pieces of the log, but no backup. To use an older history, name its folder",
+            "{} has archive segments, but no backup. To use an older history, name its folder",
             best.path(&self.location).display()
         );
 
         let last = reach(&best).unwrap_or_default();
         ensure!(
             moment != Moment::Latest || best.end() == end,
-            "a copy in {} goes on to {end}, but a piece or its backup is missing. The last \
+            "a copy in {} goes on to {end}, but a segment or its backup is missing. The last \
              position that can be restored is {last} (--until {last})",
             self.location.display()
         );

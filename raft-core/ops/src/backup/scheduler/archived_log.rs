@@ -365,7 +365,9 @@ impl LogArchive {
         let storing =
             store.put(&file, bytes, move |to| recipients.encrypt(to, |to| Ok(piece.write_to(to)?)));
         let stored = timeout(limit, storing).await.ok();
-        stored.with_context(|| format!("the store has not taken a piece in {limit:?}"))??;
+        stored.with_context(|| {
+            format!("the store has not taken an archive segment in {limit:?}")
+        })??;
 
         cursor.last = name.last;
         cursor.time_unix_ms = name.time_unix_ms;

@@ -57,7 +57,7 @@ impl<R: Read> BackupReader<R> {
     pub(crate) fn new(from: R, path: &Path) -> Result<Self, OfflineError> {
         let reader = BackupReader::of_any_kind(from, path)?;
         if reader.head.follows.is_some() {
-            let why = "is a piece of the archived log; name the folder of its history";
+            let why = "is an archive segment; name the folder of its history";
             return Err(OfflineError::refused(path, why));
         }
         Ok(reader)

@@ -205,7 +205,7 @@ fn a_piece_is_no_backup_and_joins_only_its_own_history_without_a_gap() {
     let mut torn = piece(7, 30, |_| {});
     torn.pop();
     for (wrong, words) in [
-        (whole(), "not a piece"),
+        (whole(), "not an archive segment"),
         (piece(8, 9, |_| {}), "lacks the entry after T2-I7"),
         (piece(7, 9, |it| it.cluster_id = vec![1; 16].into()), "another history"),
         (piece(7, 9, |it| it.follows = Some(Position { term: 1, index: 7 })), "another history"),

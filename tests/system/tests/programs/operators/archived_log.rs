@@ -101,7 +101,7 @@ fn a_restore_reaches_its_moment_or_names_the_last_one_that_it_can() {
         drop(node);
         let newest = site.objects("backups b").pop().unwrap();
         fs::remove_file(site.path(newest["file"].as_str().unwrap())).unwrap();
-        site.ends(TRY, 1, "has pieces of the log, but no backup");
+        site.ends(TRY, 1, "has archive segments, but no backup");
     });
 }
 

@@ -18,7 +18,7 @@ use crate::nemesis::target::{NODES, Target as _};
 const DOUBT: &str = "has several histories";
 
 /// A node's pieces can be ahead of all others while its own first backup is not yet stored.
-const UNFINISHED_COPY: &str = "but a piece or its backup is missing";
+const UNFINISHED_COPY: &str = "but a segment or its backup is missing";
 
 /// A history that a refusal offers.
 struct Candidate {
