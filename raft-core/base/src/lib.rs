@@ -6,6 +6,7 @@
 //!
 //! - [`disk`]: the disk as a trait, real and simulated, and atomic replacement of files.
 //! - `log`: the write-ahead log. Only nodes link it, with the feature of that name.
+//! - `memory`: the memory of the machine or container, with the feature `sysinfo`.
 //! - [`metrics`]: counters, gauges and histograms for Prometheus.
 //! - [`input`]: parsers for what people type or paste.
 
@@ -13,4 +14,6 @@ pub mod disk;
 pub mod input;
 #[cfg(feature = "log")]
 pub mod log;
+#[cfg(feature = "sysinfo")]
+pub mod memory;
 pub mod metrics;

@@ -7,6 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use raft_core::Config;
 use raft_core::internal::preflight::{certificate_expiry, disk_speed};
 use raft_core_base::disk::{Disk as _, RealDisk};
+use raft_core_base::memory::Memory;
 use raft_core_net::descriptors;
 
 use crate::backup::store::directory::backups_below;
@@ -163,12 +164,12 @@ fn files() -> Finding {
 
 /// Reads the limit of the container or service.
 fn memory(needed: u64) -> Finding {
-    match system::memory_limit() {
+    match Memory::read().filter(|it| it.is_limited).map(|it| it.total_bytes) {
         Some(limit) if limit < needed => {
             Doubtful(format!("limited to {} MB: allow at least {}", limit >> 20, needed >> 20))
         }
-        Some(limit) if limit < 1 << 50 => Fine(format!("limited to {} MB", limit >> 20)),
-        _ => Fine("not limited".into()),
+        Some(limit) => Fine(format!("limited to {} MB", limit >> 20)),
+        None => Fine("not limited".into()),
     }
 }
 

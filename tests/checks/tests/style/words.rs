@@ -19,6 +19,7 @@ const NAMED: [Named; 10] = [
         allowed: &[
             "peer-messaging/web/src/browser.rs",
             "identity-store/service/src/limits/system.rs",
+            "peer-messaging/interface/src/memory/system.rs",
             "peer-messaging/sdk/src/system.rs",
             "raft-core/base/src/disk/system",
             "raft-core/ops/src/http/system.rs",
