@@ -12,7 +12,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, mpsc};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use raft_core::error::MachineError;
 use raft_core_base::disk::{Disk, DiskFile};
@@ -20,6 +20,7 @@ use redb::{Database, Durability, ReadTransaction, ReadableDatabase as _, WriteTr
 
 use crate::layer::Layer;
 use crate::layout::{ABOUT, HEAD, STRICT_HEAD, cause, conclude, failed, read_head, remove_about};
+use crate::pressure::{Usage, delay_for, share};
 use crate::stack::{Base, Stack};
 
 /// Largest size of the changes in one commit of a flush, whose pages should stay in the cache.
@@ -29,12 +30,14 @@ const STEP_BYTES: usize = 256 << 10;
 /// would otherwise queue behind a whole flush.
 const STEPS_PER_SYNC: u32 = 2;
 
-/// Size of the commands and changes after which a flush begins, in sizes of the buffer. It
-/// bounds the replay after a kill, also where the same rows change again and again.
-const REPLAY_FACTOR: usize = 2;
+/// Time after a batch in which a flush expects further ones, and makes way for them.
+const BUSY_TIME: Duration = Duration::from_secs(1);
 
-/// Time in which commands may use up a reserve, at the pace that they have halfway.
-const RESERVE_TIME: Duration = Duration::from_secs(2);
+/// Length of the pause with which a flush makes way, in times of the step before it.
+const PAUSE_FACTOR: u32 = 2;
+
+/// Longest such pause. It is reached if the disk made a step long.
+const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// Receives the durable commit that a flush has ended with.
 pub(crate) type Flushed = mpsc::Receiver<Result<ReadTransaction, MachineError>>;
@@ -59,6 +62,12 @@ struct State {
     replay_bytes: usize,
     /// The part of `replay_bytes` that is in frozen layers.
     queued_bytes: usize,
+    /// Size of the changes that the present flush has moved.
+    moved_bytes: usize,
+    /// The result of [`Buffer::disk_limit`] for the last batch.
+    disk_limit: usize,
+    /// Time of the last batch, unless the applying thread has waited for a flush since.
+    last_batch: Option<Instant>,
     /// Reason why the flushing thread has ended.
     failure: Option<String>,
     is_closing: bool,
@@ -118,25 +127,10 @@ impl Buffer {
     /// cannot see buffered rows, so they must stay a small part of the free space.
     fn disk_limit(&self, top: &Layer) -> usize {
         if top.flush_bytes() <= STEP_BYTES {
-            return STEP_BYTES;
+            return usize::MAX;
         }
         let free_bytes = self.disk.space(&self.directory).map_or(u64::MAX, |it| it.free_bytes);
         usize::try_from(free_bytes / 4).unwrap_or(usize::MAX).max(STEP_BYTES)
-    }
-
-    /// Returns how much is used of the scarcest reserve: of memory, of replay or of disk space.
-    /// Above 0 a flush is due, and from 1 on no batch may be added during a flush.
-    fn pressure(&self, state: &State, disk_limit: usize) -> f64 {
-        let used = |bytes: usize, due: usize, reserve: usize| {
-            bytes.saturating_sub(due) as f64 / reserve.max(1) as f64
-        };
-        let limit = self.limit_bytes;
-        let flush_bytes = state.stack.as_ref().map_or(0, |it| it.top.flush_bytes());
-
-        let memory = used(state.bytes(), limit - limit / 4, limit / 4);
-        let replay = used(state.replay_bytes, limit.saturating_mul(REPLAY_FACTOR), limit);
-        let disk = used(flush_bytes, disk_limit, disk_limit / 2);
-        memory.max(replay).max(disk)
     }
 
     /// Shows a batch to readers. Then it delays the next one, the longer the fuller the buffer is,
@@ -144,13 +138,16 @@ impl Buffer {
     pub(crate) fn commit(&self, top: Arc<Layer>, replay_bytes: usize) -> Result<(), MachineError> {
         // This may ask the disk, so it precedes the lock that readers need.
         let disk_limit = self.disk_limit(&top);
-        let pressure = |it: &State| self.pressure(it, disk_limit);
+        self.state().disk_limit = disk_limit;
+
+        let pressure = |it: &State| it.usage(self.limit_bytes).pressure();
         let mut state = self.wait_while(|it| it.is_flushing() && pressure(it) >= 1.0)?;
         let before = pressure(&state);
 
         // The former layer is kept until the lock is released, so that nobody waits for its end.
         let _old = state.stack.as_mut().map(|stack| std::mem::replace(&mut stack.top, top));
         state.replay_bytes += replay_bytes;
+        state.last_batch = Some(Instant::now());
         if !state.is_flushing() && pressure(&state) > 0.0 {
             state.freeze();
             self.changed.notify_all();
@@ -172,6 +169,7 @@ impl Buffer {
     /// Begins a change of the file itself, which lacks the top layer. Its commit must be followed
     /// by [`reload`](Buffer::reload).
     pub(crate) fn bypass(&self) -> Result<WriteTransaction, MachineError> {
+        self.state().last_batch = None;
         drop(self.wait_while(State::is_flushing)?);
         self.database.begin_write().map_err(failed)
     }
@@ -208,6 +206,7 @@ impl Buffer {
         if state.replay_bytes > 0 && !discards_top {
             state.freeze();
         }
+        state.last_batch = None;
         state.is_closing = true;
         self.changed.notify_all();
     }
@@ -247,18 +246,32 @@ impl Buffer {
 
         let mut steps = 0_u32;
         while rest.bytes() > 0 {
+            let began = Instant::now();
             self.flush_step(&mut rest, is_strict)?;
             steps += 1;
-            if steps.is_multiple_of(STEPS_PER_SYNC) {
+
+            let makes_way = rest.bytes() > 0 && self.may_make_way();
+            if makes_way || steps.is_multiple_of(STEPS_PER_SYNC) {
                 // redb does not learn of this failure, and closes the file without a head.
                 self.file.sync_data().map_err(|error| {
                     MachineError::new(format!("{error}; the next start rebuilds the tables"))
                 })?;
             }
+            if makes_way {
+                std::thread::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX));
+            }
         }
 
         self.finish_flush(&rest, is_strict)?;
         Ok(true)
+    }
+
+    /// Returns whether commands are arriving, and the flush has time to spare for them. At its full
+    /// speed it keeps the disk busy, so that each sync of the log queues behind its pages.
+    fn may_make_way(&self) -> bool {
+        let state = self.state();
+        let is_busy = state.last_batch.is_some_and(|it| it.elapsed() < BUSY_TIME);
+        is_busy && state.usage(self.limit_bytes).is_flush_ahead()
     }
 
     /// Waits for a frozen layer. Returns a copy of the oldest, and whether the tables are strict.
@@ -304,6 +317,8 @@ impl Buffer {
         let mut state = self.state();
         debug_assert!(state.is_flushing(), "only the flushing thread removes a frozen layer");
         let old = state.stack.clone();
+        let whole_bytes = state.moved_bytes + state.unmoved_bytes();
+        state.moved_bytes = rest.as_ref().map_or(0, |it| whole_bytes - it.bytes());
         if let Some(stack) = &mut state.stack {
             stack.base = base;
             stack.frozen.splice(..1, rest.map(Arc::new));
@@ -316,13 +331,6 @@ impl Buffer {
     }
 }
 
-/// Returns the pause after a batch that has changed the pressure from `before` to `after`.
-fn delay_for(before: f64, after: f64) -> Duration {
-    let added = (after - before).max(0.0);
-    let full = after.min(0.99);
-    RESERVE_TIME.mul_f64((added * full / (1.0 - full)).min(1.0))
-}
-
 impl State {
     fn assert_invariants(&self) {
         debug_assert!(self.queued_bytes <= self.replay_bytes);
@@ -332,8 +340,20 @@ impl State {
         debug_assert!(frozen == self.flushes.len() || frozen == self.flushes.len() + 1);
     }
 
-    fn bytes(&self) -> usize {
-        self.stack.as_ref().map_or(0, Stack::bytes)
+    fn usage(&self, limit_bytes: usize) -> Usage {
+        let flush_bytes = self.stack.as_ref().map_or(0, |it| it.top.flush_bytes());
+        Usage {
+            limit_bytes,
+            bytes: self.stack.as_ref().map_or(0, Stack::bytes),
+            replay_bytes: self.replay_bytes,
+            disk: share(flush_bytes, self.disk_limit),
+            progress: share(self.moved_bytes, self.moved_bytes + self.unmoved_bytes()),
+        }
+    }
+
+    /// Returns the size of the changes that the present flush has yet to move.
+    fn unmoved_bytes(&self) -> usize {
+        self.stack.as_ref().and_then(|it| it.frozen.first()).map_or(0, |oldest| oldest.bytes())
     }
 
     fn is_flushing(&self) -> bool {

@@ -10,7 +10,7 @@
 //!
 //! A commit goes to the write buffer (`buffer.rs`), whose layers of changes (`layer.rs`) lie above
 //! the file (`layout.rs`). `stack.rs` reads through them. A very large batch writes to the file
-//! itself (`access.rs`).
+//! itself (`access.rs`). `pressure.rs` decides when the buffer is flushed, and at what pace.
 //!
 //! `batch.rs` undoes a command whose row cannot be stored, from the changes that `journal.rs` notes
 //! for it and for the checksum. In strict mode (`strict.rs`), `comparison.rs` sorts keys by `Ord`.
@@ -33,6 +33,7 @@ mod layout;
 mod machine;
 mod node;
 mod order;
+mod pressure;
 mod reader;
 mod reads;
 mod row_map;
