@@ -206,6 +206,13 @@ stage_full_disks() {
   unshare --mount cargo test --locked --test client --test manager -- --ignored a_full_disk
 }
 
+# Tables with default settings, within a limit of memory.
+stage_small_container() {
+  need_compiler
+  [[ -w /sys/fs/cgroup/memory/tasks ]] || missing "root, and control groups of version 1"
+  run_ignored small-container
+}
+
 stage_idle_lines() {
   need_compiler
   cargo test --locked --test relay -- --ignored

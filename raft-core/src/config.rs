@@ -242,6 +242,8 @@ pub struct InternalSettings {
     /// Proposes no wake-ups and sorts no tables, so that the copy of a backup keeps its state while
     /// it is inspected.
     pub no_timers: bool,
+    /// Marks the node of a trial or of the test kit, whose store takes no share of the memory.
+    pub is_temporary: bool,
     /// Founds a cluster like one from before 0.1.2.
     pub keep_old_rules: bool,
     /// Begins at term 1 instead of the time, which makes positions short and repeatable.

@@ -79,7 +79,8 @@ pub(crate) struct TableMemory {
     #[arg(long, value_name = "SIZE", value_parser = size, help_heading = "Limits")]
     pub(crate) table_cache_bytes: Option<u64>,
     /// Memory for changes on their way to the tables. More makes scattered writes faster, and the
-    /// start after a kill slower; 0 turns the buffer off [default: 48MiB].
+    /// start after a kill slower; 0 turns the buffer off [default: with the cache, a sixteenth of
+    /// the memory and at most 320MiB, but 48MiB or more].
     #[arg(long, value_name = "SIZE", value_parser = size, help_heading = "Limits")]
     pub(crate) table_buffer_bytes: Option<u64>,
 }

@@ -111,7 +111,8 @@ impl TestHost {
         let tokens = Arc::new(Tokens::open(Some(token_file.clone()), application.scopes())?);
 
         let config = settings.config(program)?;
-        let builder = NodeBuilder::from(config.clone());
+        let builder =
+            NodeBuilder::from(config.clone()).configure(|it| it.internal.is_temporary = true);
         let Started { node, own: make_router, .. } =
             application.start(builder, settings.tables, flags).await?;
         node.bootstrap().await?;

@@ -62,6 +62,8 @@ async fn main() -> Result<()> {
     let [_, factor, directory, role @ ..] = &*arguments else { return compare(cache_mib) };
     let rows = (cache_mib << 20) * factor.parse::<u64>()? / VALUE_BYTES as u64;
     let store = Store::<Pairs>::new().cache_bytes((cache_mib << 20).try_into()?);
+    // Both states have to fill the buffer, on any machine.
+    let store = store.write_buffer_bytes(48 << 20);
     let socket = TcpListener::bind("127.0.0.1:0")?;
     let (address, began) = (socket.local_addr()?.to_string(), Instant::now());
     let builder = |id: u64| {

@@ -20,6 +20,7 @@ use redb::{Database, Durability, ReadTransaction, ReadableDatabase as _, WriteTr
 
 use crate::layer::Layer;
 use crate::layout::{ABOUT, HEAD, STRICT_HEAD, cause, conclude, failed, read_head, remove_about};
+use crate::memory::BufferSize;
 use crate::pressure::{Usage, delay_for, share};
 use crate::stack::{Base, Stack};
 
@@ -47,7 +48,7 @@ pub(crate) struct Buffer {
     file: Arc<dyn DiskFile>,
     disk: Arc<dyn Disk>,
     directory: PathBuf,
-    limit_bytes: usize,
+    size: BufferSize,
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -56,6 +57,8 @@ pub(crate) struct Buffer {
 struct State {
     /// What readers see; `None` until the file has tables of this build.
     stack: Option<Stack>,
+    /// The size in force. It is above the buffer's own while that shrinks.
+    limit_bytes: usize,
     /// One for each frozen layer.
     flushes: VecDeque<mpsc::Sender<Result<ReadTransaction, MachineError>>>,
     /// Size of the commands and changes above the layer that is being flushed.
@@ -79,15 +82,15 @@ impl Buffer {
         database: Arc<Database>,
         disk: Arc<dyn Disk>,
         path: &Path,
-        limit_bytes: usize,
+        size: BufferSize,
     ) -> io::Result<Buffer> {
         Ok(Buffer {
             database,
             file: disk.open_writable(path)?,
             disk,
             directory: path.with_file_name(""),
-            limit_bytes,
-            state: Mutex::default(),
+            state: Mutex::new(State { limit_bytes: size.bytes(), ..State::default() }),
+            size,
             changed: Condvar::new(),
         })
     }
@@ -118,9 +121,13 @@ impl Buffer {
         self.state().stack.clone()
     }
 
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.size.bytes()
+    }
+
     /// Returns the size of the top layer at which a batch has to [`spill`](Buffer::spill).
     pub(crate) fn spill_bytes(&self, top: &Layer) -> usize {
-        top.bytes().saturating_add(self.limit_bytes / 2)
+        top.bytes().saturating_add(self.size_bytes() / 2)
     }
 
     /// Returns the disk space that a flush may take before it is due. The guard of a low disk
@@ -138,9 +145,9 @@ impl Buffer {
     pub(crate) fn commit(&self, top: Arc<Layer>, replay_bytes: usize) -> Result<(), MachineError> {
         // This may ask the disk, so it precedes the lock that readers need.
         let disk_limit = self.disk_limit(&top);
-        self.state().disk_limit = disk_limit;
+        self.state().set_limits(self.size_bytes(), disk_limit);
 
-        let pressure = |it: &State| it.usage(self.limit_bytes).pressure();
+        let pressure = |it: &State| it.usage().pressure();
         let mut state = self.wait_while(|it| it.is_flushing() && pressure(it) >= 1.0)?;
         let before = pressure(&state);
 
@@ -271,7 +278,7 @@ impl Buffer {
     fn may_make_way(&self) -> bool {
         let state = self.state();
         let is_busy = state.last_batch.is_some_and(|it| it.elapsed() < BUSY_TIME);
-        is_busy && state.usage(self.limit_bytes).is_flush_ahead()
+        is_busy && state.usage().is_flush_ahead()
     }
 
     /// Waits for a frozen layer. Returns a copy of the oldest, and whether the tables are strict.
@@ -288,7 +295,7 @@ impl Buffer {
 
         // The head goes in the same commit, because the rows no longer belong to any one position.
         remove_about(&open, if is_strict { STRICT_HEAD } else { HEAD })?;
-        rest.move_to(&open, (self.limit_bytes / 8).clamp(1, STEP_BYTES))?;
+        rest.move_to(&open, (self.size_bytes() / 8).clamp(1, STEP_BYTES))?;
         open.commit().map_err(failed)?;
 
         self.publish(Base::open(&self.database, &rest.head)?, Some(rest.clone()));
@@ -340,10 +347,15 @@ impl State {
         debug_assert!(frozen == self.flushes.len() || frozen == self.flushes.len() + 1);
     }
 
-    fn usage(&self, limit_bytes: usize) -> Usage {
+    fn set_limits(&mut self, size_bytes: usize, disk_limit: usize) {
+        self.limit_bytes = self.usage().limit_towards(size_bytes);
+        self.disk_limit = disk_limit;
+    }
+
+    fn usage(&self) -> Usage {
         let flush_bytes = self.stack.as_ref().map_or(0, |it| it.top.flush_bytes());
         Usage {
-            limit_bytes,
+            limit_bytes: self.limit_bytes,
             bytes: self.stack.as_ref().map_or(0, Stack::bytes),
             replay_bytes: self.replay_bytes,
             disk: share(flush_bytes, self.disk_limit),

@@ -28,6 +28,7 @@ use crate::layout::{
     ABOUT, End, Head, PAGE_BYTES, RECORDS, SCHEMA, UNSYNCED_BYTES, about, cause, conclude, failed,
     keep_tables, put_about, read_head, remove_about,
 };
+use crate::memory::BufferSize;
 use crate::transaction::{Transaction, unbound};
 use crate::verification::{SEAL, Seal, verify_table};
 
@@ -135,9 +136,9 @@ impl File {
         &mut self,
         disk: Arc<dyn Disk>,
         path: &Path,
-        bytes: usize,
+        size: BufferSize,
     ) -> Result<(), MachineError> {
-        let buffer = Arc::new(Buffer::new(Arc::clone(&self.database), disk, path, bytes)?);
+        let buffer = Arc::new(Buffer::new(Arc::clone(&self.database), disk, path, size)?);
         if self.fits.load(Ordering::Acquire) {
             buffer.reload()?;
         }
@@ -146,6 +147,10 @@ impl File {
             std::thread::Builder::new().name("tables-flush".into()).stack_size(FLUSH_STACK_BYTES);
         self.flushing = Some(thread.spawn(move || buffer.run())?);
         Ok(())
+    }
+
+    pub(crate) fn buffer(&self) -> Option<&Buffer> {
+        self.buffer.as_deref()
     }
 
     pub(crate) fn records(&self) -> Result<AllRecords, MachineError> {

@@ -1,4 +1,4 @@
-//! Reads all tables without naming their types, for the host's `dump`.
+//! Reads all tables without naming their types, for the host's `dump`, and measures their buffer.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,6 +24,25 @@ pub struct RawTable {
     pub value: StoredForm,
     transaction: Arc<Transaction>,
     scan: Scan,
+}
+
+/// The memory of a write buffer.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct BufferMemory {
+    /// Its present size.
+    pub size_bytes: usize,
+    /// The size of the changes in it.
+    pub used_bytes: usize,
+}
+
+/// Measures the write buffer. Fails if the store is not open, or has none.
+pub fn buffer<M>(reader: &Reader<M>) -> Result<BufferMemory, MachineError> {
+    reader.with_file(|file| {
+        let buffer = file.buffer().ok_or_else(|| MachineError::new("the store has no buffer"))?;
+        let used_bytes = buffer.stack().map_or(0, |it| it.bytes());
+        Ok(BufferMemory { size_bytes: buffer.size_bytes(), used_bytes })
+    })
 }
 
 /// Returns all tables as of one commit. Blocks on the disk.

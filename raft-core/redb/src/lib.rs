@@ -11,6 +11,7 @@
 //! A commit goes to the write buffer (`buffer.rs`), whose layers of changes (`layer.rs`) lie above
 //! the file (`layout.rs`). `stack.rs` reads through them. A very large batch writes to the file
 //! itself (`access.rs`). `pressure.rs` decides when the buffer is flushed, and at what pace.
+//! `memory.rs` chooses its size.
 //!
 //! `batch.rs` undoes a command whose row cannot be stored, from the changes that `journal.rs` notes
 //! for it and for the checksum. In strict mode (`strict.rs`), `comparison.rs` sorts keys by `Ord`.
@@ -31,6 +32,7 @@ mod journal;
 mod layer;
 mod layout;
 mod machine;
+mod memory;
 mod node;
 mod order;
 mod pressure;
@@ -62,7 +64,7 @@ pub use timers::Timers;
 /// What only this project's own crates need. Any release may change it.
 #[doc(hidden)]
 pub mod internal {
-    /// Tables as bytes, for dumps.
+    /// Tables as bytes, for dumps, and the memory of their buffer.
     pub mod inspection {
         pub use crate::inspection::*;
     }

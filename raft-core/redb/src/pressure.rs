@@ -46,6 +46,13 @@ impl Usage {
         self.pressure() <= 0.0 && self.next_flush() <= self.progress
     }
 
+    /// Returns the next limit of a buffer that is to have this size. A limit falls only until the
+    /// content is at its marks, because batches would otherwise wait for most of a flush.
+    pub(crate) fn limit_towards(self, size_bytes: usize) -> usize {
+        let at_marks = (self.bytes + self.bytes / 3).max(self.replay_bytes / REPLAY_FACTOR);
+        at_marks.min(self.limit_bytes).max(size_bytes)
+    }
+
     /// Returns the share of its mark that the replay or the disk space has, whichever is higher.
     fn next_flush(self) -> f64 {
         share(self.replay_bytes, self.limit_bytes.saturating_mul(REPLAY_FACTOR)).max(self.disk)
@@ -94,6 +101,18 @@ mod tests {
         assert!(Usage { bytes: 1200, ..moved }.pressure() >= 1.0);
         assert!(Usage { replay_bytes: 3600, ..moved }.pressure() >= 1.0);
         assert!(Usage { disk: 1.5, ..moved }.pressure() >= 1.0);
+    }
+
+    #[test]
+    fn a_limit_rises_at_once_and_falls_without_adding_pressure() {
+        assert_eq!(empty().limit_towards(5000), 5000);
+        for (bytes, replay_bytes, limit_bytes) in
+            [(0, 0, 100), (600, 0, 800), (60, 1000, 500), (1100, 0, 1200)]
+        {
+            let usage = Usage { bytes, replay_bytes, ..empty() };
+            assert_eq!(usage.limit_towards(100), limit_bytes);
+            assert!(Usage { limit_bytes, ..usage }.pressure() <= usage.pressure());
+        }
     }
 
     #[test]

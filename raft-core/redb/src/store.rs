@@ -35,6 +35,7 @@ use crate::image::{self, Image};
 use crate::journal::total;
 use crate::layout::cause;
 use crate::machine::{RedbMachine, RedbQueries};
+use crate::memory::{Budget, BufferSize, CACHE_BYTES, LEAST_BUFFER_BYTES};
 use crate::reader::Reader;
 use crate::stored::Stored;
 use crate::strict::has_room_for_copy;
@@ -47,12 +48,6 @@ const FILE_NAME: &str = "tables.redb";
 /// The file in which a build on trial rebuilds the tables.
 const TRIAL_FILE_NAME: &str = "tables.trial";
 
-/// Default size of the cache, in bytes. The system's own cache holds more where there is room.
-const CACHE_BYTES: usize = 16 << 20;
-
-/// Default size of the write buffer, in bytes.
-const BUFFER_BYTES: usize = 48 << 20;
-
 /// The tables of one member. Choose the settings, then call [`start`](Store::start).
 ///
 /// With a [`directory`](Store::directory), it is also an [`OnDiskStateMachine`]. The module
@@ -63,7 +58,8 @@ pub struct Store<M> {
     /// Replaces the real disk in a test.
     pub(crate) disk: Option<Arc<dyn Disk>>,
     cache_bytes: usize,
-    buffer_bytes: usize,
+    /// `None` unless the application has set it.
+    buffer_bytes: Option<usize>,
     queries: Option<Queries<M>>,
     reader: Reader<M>,
     bad_wake_up: Once,
@@ -87,7 +83,7 @@ impl<M: RedbMachine> Store<M> {
         Store {
             directory: None,
             cache_bytes: CACHE_BYTES,
-            buffer_bytes: BUFFER_BYTES,
+            buffer_bytes: None,
             queries: None,
             reader: Reader::closed(),
             bad_wake_up: Once::new(),
@@ -113,10 +109,14 @@ impl<M: RedbMachine> Store<M> {
         self
     }
 
-    /// Sets the size of the [write buffer](crate#the-write-buffer), in bytes; default 48 MiB. Zero
-    /// turns it off. Members may differ in it.
+    /// Sets the size of the [write buffer](crate#the-write-buffer), in bytes. Zero turns it off.
+    /// Members may differ in it.
+    ///
+    /// By default, buffer and cache together take a sixteenth of the container's limit or of the
+    /// machine's memory, and at most 320 MiB. The stores of a process that have no size share that
+    /// amount, but each buffer has at least 48 MiB.
     pub fn write_buffer_bytes(mut self, bytes: usize) -> Store<M> {
-        self.buffer_bytes = bytes;
+        self.buffer_bytes = Some(bytes);
         self
     }
 
@@ -188,6 +188,16 @@ impl<M: RedbMachine> Store<M> {
         })
     }
 
+    fn buffer_size(&self) -> BufferSize {
+        let is_in_service = self.support().is_in_service.load(Ordering::Relaxed);
+        match self.buffer_bytes {
+            Some(bytes) => BufferSize::Fixed(bytes),
+            None if is_in_service => Budget::of_process().admit(self.cache_bytes),
+            // A trial may run in the container of its service, and tests run side by side.
+            None => BufferSize::Fixed(LEAST_BUFFER_BYTES),
+        }
+    }
+
     /// Opens the file at its first use. By then the engine has locked the directory, made room on
     /// a full disk, and accepted the types.
     fn opened(&self) -> Result<&Reader<M>, MachineError> {
@@ -205,8 +215,9 @@ impl<M: RedbMachine> Store<M> {
                 row_types.into(),
                 M::BEGAN_IN_MEMORY,
             )?;
-            if self.buffer_bytes > 0 {
-                file.start_buffer(self.disk(), &path, self.buffer_bytes)?;
+            let size = self.buffer_size();
+            if size.bytes() > 0 {
+                file.start_buffer(self.disk(), &path, size)?;
             }
             // A file that cannot be read is rebuilt.
             file.read().iter().for_each(|view| self.show_mode(view));

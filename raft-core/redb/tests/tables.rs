@@ -28,6 +28,7 @@ mod tables {
     mod lost_positions;
     mod low_disk;
     mod member;
+    mod memory;
     mod office;
     mod ordinary_types;
     mod other_builds;

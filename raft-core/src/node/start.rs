@@ -3,6 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use raft_core_net::descriptors;
 use raft_core_wire::position::Position;
@@ -210,6 +211,9 @@ impl Starting {
             StartError::Engine(why.into())
         })?;
         machine.apply_time.clone_from(&self.config.internal.apply_time);
+        if let Some(typed) = &machine.typed {
+            typed.is_in_service.store(!self.config.internal.is_temporary, Ordering::Relaxed);
+        }
         Ok(machine)
     }
 

@@ -142,6 +142,7 @@ impl TypedSupport {
             has_strict_mode: false,
             is_strict: false.into(),
             has_room_to_sort: None,
+            is_in_service: false.into(),
             queries: None,
             flaw: OnceLock::new(),
             bad_wake_up: Blockage::default(),

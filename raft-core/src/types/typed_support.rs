@@ -54,6 +54,9 @@ pub struct TypedSupport {
     pub is_strict: AtomicBool,
     /// Tells whether that many bytes would stay free after the switch to strict mode. Blocks.
     pub has_room_to_sort: Option<Box<dyn Fn(u64) -> bool + Send + Sync>>,
+    /// Whether a node that is not temporary runs the machine. It is set before the first call that
+    /// needs the state.
+    pub is_in_service: AtomicBool,
     /// Replaces `answer_query`.
     pub queries: Option<ConcurrentQueries>,
     /// The first flaw of a type that showed while commands were applied, for the test kit.

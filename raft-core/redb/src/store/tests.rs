@@ -153,3 +153,27 @@ fn a_buffer_is_flushed_early_if_the_disk_might_lack_room_for_its_pages() {
         assert_eq!(stack.top.changes() == 0, is_early);
     }
 }
+
+#[test]
+fn a_buffer_flushes_what_it_may_not_keep_once_another_store_shares_the_memory() {
+    let disk = SimDisk::new(1);
+    let path = std::path::Path::new("/data/tables.redb");
+    let database = open_database(Some(&disk), path, 0).unwrap();
+    let schema = checked_schema::<Window>().unwrap();
+    let types = row_types::<Window>().unwrap();
+    let mut file = File::open(database, "Window", schema, types.into(), false).unwrap();
+    let budget = Budget::within(23 << 30);
+    file.start_buffer(Arc::new(disk.clone()), path, budget.admit(0)).unwrap();
+    // This creates the tables.
+    drop(file.write().unwrap());
+
+    let buffer = file.buffer().unwrap();
+    let _obstacle = buffer.bypass().unwrap();
+    let flushes_after = |replay_bytes| {
+        buffer.commit(buffer.stack().unwrap().top, replay_bytes).unwrap();
+        buffer.stack().unwrap().frozen.len()
+    };
+    assert_eq!([flushes_after(600 << 20), flushes_after(100)], [0, 0]);
+    let _other = budget.admit(0);
+    assert_eq!(flushes_after(100), 1);
+}

@@ -21,6 +21,6 @@ pub(super) fn child_arguments() -> Option<Vec<String>> {
 /// Runs the test whose name contains `test`.
 pub(super) fn start_child(test: &str, arguments: &[&str]) -> Process {
     let mut command = this_test_program();
-    command.args([test, "--nocapture"]).env(ARGUMENTS, arguments.join("\n"));
+    command.args([test, "--include-ignored", "--nocapture"]).env(ARGUMENTS, arguments.join("\n"));
     Process::piped(command, None)
 }

@@ -226,7 +226,8 @@ impl ClusterPlan {
                 config.readable_version = typed.version;
             }
             let apply_time = apply_times.get(&id).cloned();
-            config.internal = InternalSettings { apply_time, ..internal.clone() };
+            config.internal =
+                InternalSettings { apply_time, is_temporary: true, ..internal.clone() };
             Node::start(config, Box::new(machine), services(id), environment)
         });
         Cluster {

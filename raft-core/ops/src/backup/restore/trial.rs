@@ -67,6 +67,7 @@ pub async fn run<T, F: Future<Output = Result<T>>>(
 
     let builder = NodeBuilder::from(config)
         .configure(|config| config.internal.no_timers = true)
+        .configure(|config| config.internal.is_temporary = true)
         .keep_reply_bytes(ALL);
     tokio::select! {
         done = Box::pin(work(Trial { builder, directory: scratch.path().into() })) => done,
