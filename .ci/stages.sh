@@ -302,12 +302,17 @@ stage_real_faults() {
   NEMESIS_SEED=1 timeout --kill-after 60 1500 tests/system/nemesis.sh
 }
 
-# A hosted service under one seed of faults and an operator's mistakes, and under power losses.
+# A hosted service under one seed of faults and an operator's mistakes. Then each kind of kill and of
+# power loss hits it once, on tables and on SQLite, and the losses must find SQLite's broken syncs.
 stage_operator() {
   need_nemesis
   [[ -w /dev/fuse ]] || missing "access to /dev/fuse"
   timeout --kill-after 60 1500 tests/system/hosted.sh 1
-  timeout --kill-after 60 600 tests/system/hosted.sh --power-losses 1 7
+  timeout --kill-after 60 600 tests/system/hosted.sh --kills 1 4 tables
+  timeout --kill-after 60 600 tests/system/hosted.sh --kills 1 4 sqlite
+  timeout --kill-after 60 600 tests/system/hosted.sh --power-losses 1 8 tables
+  timeout --kill-after 60 900 tests/system/hosted.sh --power-losses 1 11 sqlite
+  timeout --kill-after 60 900 tests/system/hosted.sh --unsynced
 }
 
 stage_containers() {

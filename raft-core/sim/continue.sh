@@ -8,6 +8,8 @@
 #   continue.sh operator [N]       runs a hosted service with the next N seeds of an operator's mistakes (30)
 #   continue.sh table-losses [N]   cuts the power of a hosted service on tables N times (50)
 #   continue.sh table-kills [N]    kills its nodes N times (50)
+#   continue.sh sqlite-losses [N]  cuts the power of a service on SQLite N times (50)
+#   continue.sh sqlite-kills [N]   kills its nodes N times (50)
 #   continue.sh inputs [N]         fuzzes the decoders with N inputs (10,000,000)
 #   continue.sh soak-minutes [N]   runs the real programs for N minutes, and watches what they use (120)
 #   continue.sh tables             only writes the tables
@@ -20,7 +22,7 @@ ledger=raft-core/sim/ledger.csv
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
 
-kinds=(seeds power-losses kills faults operator table-losses table-kills inputs soak-minutes)
+kinds=(seeds power-losses kills faults operator table-losses table-kills sqlite-losses sqlite-kills inputs soak-minutes)
 # Method and unit of each kind.
 declare -A methods=(
   [seeds]='[simulation](#simulation): runs, each with 24 or more faults'
@@ -30,16 +32,19 @@ declare -A methods=(
   [operator]='[a hosted service and its operator](#the-operator): runs'
   [table-losses]='a hosted service on tables: power losses'
   [table-kills]='the same: cycles with SIGKILL'
+  [sqlite-losses]='a service on SQLite: power losses'
+  [sqlite-kills]='the same: cycles with SIGKILL'
   [inputs]='[fuzzing](#fuzzing): inputs'
   [soak-minutes]='[soak](#soak): minutes of the longest; checks of all'
 )
 # Name, the kinds that do not run its code, paths.
 layers='log and disk||raft-core/base/src/log* raft-core/base/src/disk*
 node||raft-core/src raft-core/client/src raft-core/wire/src raft-core/net/src proto
-host and tables|seeds power-losses kills faults soak-minutes|raft-core/host/src raft-core/ops/src raft-core/redb/src
-account directory|operator table-losses table-kills|identity-store/src
-manager|seeds operator table-losses table-kills|bins/manager/src identity-store/service/src
-client, message store and relay|seeds operator table-losses table-kills|bins/client/src bins/relay/src peer-messaging/src peer-messaging/*/src
+host and tables|seeds power-losses kills faults sqlite-losses sqlite-kills soak-minutes|raft-core/host/src raft-core/ops/src raft-core/redb/src
+SQLite|seeds power-losses kills faults operator table-losses table-kills inputs soak-minutes|raft-core/sqlite/src
+account directory|operator table-losses table-kills sqlite-losses sqlite-kills|identity-store/src
+manager|seeds operator table-losses table-kills sqlite-losses sqlite-kills|bins/manager/src identity-store/service/src
+client, message store and relay|seeds operator table-losses table-kills sqlite-losses sqlite-kills|bins/client/src bins/relay/src peer-messaging/src peer-messaging/*/src
 dependencies||Cargo.lock'
 
 # Sum of the batches of a kind that passed on a commit or after it. Of soaks, the longest counts.
@@ -116,6 +121,8 @@ hosted() {
 
 table-losses() { hosted --power-losses "$@"; }
 table-kills() { hosted --kills "$@"; }
+sqlite-losses() { hosted --power-losses "$@" sqlite; }
+sqlite-kills() { hosted --kills "$@" sqlite; }
 
 inputs() {
   tests/fuzz/fuzz.sh --seed "$1" --inputs "$2" | tee "$output" || failed=1
@@ -128,11 +135,11 @@ case ${1:-} in
   kills) batch=250 ;;
   faults) batch=110 ;;
   operator) batch=30 ;;
-  table-losses | table-kills) batch=50 ;;
+  table-losses | table-kills | sqlite-losses | sqlite-kills) batch=50 ;;
   inputs) batch=10000000 ;;
   soak-minutes) batch=${2:-120} ;;
   tables) tables; exit ;;
-  *) sed -n '2,16s/^# \?//p' raft-core/sim/continue.sh >&2; exit 2 ;;
+  *) sed -n '2,18s/^# \?//p' raft-core/sim/continue.sh >&2; exit 2 ;;
 esac
 for ((left = ${2:-$batch}; left > 0; left -= batch)); do
   if [[ -n $(git status --porcelain -- . ':!*.md' ":!$ledger") ]]; then

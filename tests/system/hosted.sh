@@ -3,24 +3,28 @@
 #
 #   hosted.sh [FIRST [COUNT]]   runs COUNT seeds (1) from FIRST (1) on, NEMESIS_JOBS (3) at a time
 #   hosted.sh --find-bugs       must find five faults of the releases 0.1.1 to 0.1.3, or those of RELEASE
-#   hosted.sh --upgrade         upgrades from the last release, and rolls back under load
-#   hosted.sh --kills SEED N    kills nodes N times, while their tables are flushed all the time
-#   hosted.sh --power-losses SEED N    does the same with power losses, and needs /dev/fuse
+#   hosted.sh --upgrade [STATE] upgrades from the last release and rolls back under load, by default in each state
+#   hosted.sh --kills SEED N [STATE]          kills nodes N times, amid frequent flushes or checkpoints
+#   hosted.sh --power-losses SEED N [STATE]   does the same with power losses, and needs /dev/fuse
+#   hosted.sh --unsynced        the power losses must damage SQLite if its syncs do nothing, as with `synchronous = OFF`
 #
+# STATE is `tables` (the default) or `sqlite`. An upgrade also takes `memory`.
 # NEMESIS_PROGRAM names another build of tests/numbers.rs. nemesis.rs lists the other variables.
 set -euo pipefail
-if [[ ! $* =~ ^(--find-bugs|--upgrade|--(kills|power-losses)\ [0-9]+\ [1-9][0-9]*|[0-9]+( [1-9][0-9]*)?)?$ ]]; then
-  sed -n '2,10s/^# \?//p' "$0" >&2
+modes='--find-bugs|--unsynced|--upgrade( (memory|tables|sqlite))?'
+modes+='|--(kills|power-losses) [0-9]+ [1-9][0-9]*( (tables|sqlite))?|[0-9]+( [1-9][0-9]*)?'
+if [[ ! $* =~ ^($modes)?$ ]]; then
+  sed -n '2,12s/^# \?//p' "$0" >&2
   exit 2
 fi
-[[ -z ${NEMESIS_PROGRAM:-} ]] || NEMESIS_PROGRAM=$(realpath -e "$NEMESIS_PROGRAM")
+given=${NEMESIS_PROGRAM:+$(realpath -e "$NEMESIS_PROGRAM")}
 cd "$(dirname "$(realpath "$0")")/../.."
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT
 
 # The programs are copied, so that a build during the run does not change them.
-cargo build --locked --test faults --test numbers --message-format json-render-diagnostics >"$work/built"
-for name in faults numbers; do
+cargo build --locked --test={faults,numbers,sqlite_numbers} --message-format json-render-diagnostics >"$work/built"
+for name in faults numbers sqlite_numbers; do
   cp "$(sed -n "s|.*\"executable\":\"\([^\"]*/$name-[0-9a-f]*\)\".*|\1|p" "$work/built")" "$work/$name"
 done
 "$work/faults" --quiet hosted::record::
@@ -45,9 +49,16 @@ use_program() {
   echo changed >>"$NEMESIS_CHANGED"
 }
 
-# Demands that an incident ends with an anomaly.
+# Chooses the state, with the program that has it, and a load that keeps its store busy.
+use_state() {
+  name=numbers
+  export NEMESIS_STATE=$1 NEMESIS_PROGRAM=${given:-$work/numbers} NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
+  [[ $1 != sqlite ]] || name=sqlite_numbers NEMESIS_PROGRAM=$work/sqlite_numbers
+}
+
+# Demands that an incident, or the test in the third argument, ends with an anomaly.
 finds() {
-  NEMESIS_FAULTS=$1 run 1 >"$work/found" || true
+  NEMESIS_FAULTS=$1 run 1 "${3:-}" >"$work/found" || true
   if ! grep "^anomaly: .*$2" "$work/found"; then
     cat "$work/found"
     echo "$1 has not found: $2" >&2
@@ -56,7 +67,6 @@ finds() {
 }
 
 if [[ ${1:-} == --find-bugs ]]; then
-  given=${NEMESIS_PROGRAM:-}
   [[ -z $given ]] || : "${RELEASE:=c4f96467}"
   for release in ${RELEASE:-c4f96467 ef5b0b60 cbcf5e5f}; do
     use_program "${given:-$(tests/compatibility/build-release.sh "$release")/programs/examples/numbers}"
@@ -72,27 +82,30 @@ if [[ ${1:-} == --find-bugs ]]; then
     fi
   done
 elif [[ ${1:-} == --upgrade ]]; then
-  release=$(tail -n 1 tests/compatibility/releases/order.txt)
-  NEMESIS_RELEASE=$(tests/compatibility/build-release.sh "$release")/programs/examples/numbers
-  export NEMESIS_RELEASE NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers}
-  export NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
-  for state in memory tables; do
+  release=$(tests/compatibility/build-release.sh "$(tail -n 1 tests/compatibility/releases/order.txt)")
+  for state in ${2:-memory tables sqlite}; do
     echo "state: $state"
-    NEMESIS_STATE=$state run "${NEMESIS_SEED:-1}" hosted_nodes_are_upgraded
-    NEMESIS_STATE=$state tests/system/fixed-service.sh "$NEMESIS_RELEASE" "$NEMESIS_PROGRAM"
+    use_state "$state"
+    export NEMESIS_RELEASE=$release/programs/examples/$name
+    run "${NEMESIS_SEED:-1}" hosted_nodes_are_upgraded
+    [[ $state == sqlite ]] || tests/system/fixed-service.sh "$NEMESIS_RELEASE" "$NEMESIS_PROGRAM"
   done
+elif [[ ${1:-} == --unsynced ]]; then
+  use_state sqlite
+  NEMESIS_UNSYNCED=1 TMPDIR=$work finds all 'is damaged after Power' hosted_nodes_lose_nothing_in_power_losses
 elif [[ ${1:-} == --kills || ${1:-} == --power-losses ]]; then
-  export NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers} NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
+  use_state "${4:-tables}"
+  export NEMESIS_CYCLES=$3
   # This buffer is flushed after a few commands. Batches would bypass a much smaller one.
-  export NEMESIS_STATE=tables NUMBERS_TABLE_BUFFER_BYTES=4096 NEMESIS_CYCLES=$3
+  [[ $NEMESIS_STATE != tables ]] || export NUMBERS_TABLE_BUFFER_BYTES=4096
   if [[ $1 == --kills ]]; then
-    NEMESIS_FAULTS=kills run "$2"
+    run "$2" hosted_nodes_lose_nothing_in_kills
   else
-    run "$2" hosted_tables_lose_nothing
+    run "$2" hosted_nodes_lose_nothing_in_power_losses
   fi
   sed 's/^\(checked [0-9]* operations\).*/\1/' "$work/$2.log"
 else
-  use_program "${NEMESIS_PROGRAM:-$work/numbers}"
+  use_program "${given:-$work/numbers}"
   export work
   export -f run
   first=${1:-1}

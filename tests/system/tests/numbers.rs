@@ -4,18 +4,21 @@
 //! `build-release.sh` also builds this file against earlier releases, so it uses only what 0.1.1
 //! offers.
 
+#[path = "numbers/node.rs"]
+mod node;
+
 use std::collections::HashMap;
 use std::process::ExitCode;
-use std::time::{Duration, UNIX_EPOCH};
 
 use raft_core::query::Queries;
-use raft_core::{Config, Context, Node, StateMachine};
+use raft_core::{Context, StateMachine};
 use raft_core_host::Host;
+use raft_core_host::axum::Router;
 use raft_core_host::axum::routing::get;
-use raft_core_host::axum::{Json, Router};
 use raft_core_redb::{MachineError, RedbMachine, RedbQueries, Table};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+
+use crate::node::{describe, hurry};
 
 #[derive(Serialize, Deserialize)]
 struct Numbers {
@@ -96,31 +99,6 @@ impl Queries for NumbersInMemory {
         let earlier = self.list.len().saturating_sub(count as usize);
         (1..).zip(self.list.iter().copied()).skip(earlier).collect()
     }
-}
-
-/// Lets snapshots and replacements happen within a short run.
-fn hurry(config: &mut Config) {
-    config.snapshot_after_entries = 50;
-    config.keep_entries = 50;
-    config.promote_after = Duration::from_millis(500);
-    if let Some(assembly) = &mut config.assembly {
-        assembly.round_pause = Duration::from_millis(400);
-        assembly.replace_after = Duration::from_secs(1);
-    }
-}
-
-fn describe(node: &Node) -> Json<Value> {
-    let status = node.status();
-    let members = node.members();
-    Json(json!({
-        "cluster": node.cluster_id().to_string(),
-        "id": status.node_id,
-        "leads": status.leader == Some(status.node_id),
-        "voters": Vec::from_iter(status.voters.iter().map(|it| it.id)),
-        "members": Vec::from_iter(members.iter().map(|it| it.member.id)),
-        "is_changing": members.changing,
-        "clock": UNIX_EPOCH.elapsed().unwrap_or_default().as_secs(),
-    }))
 }
 
 fn main() -> ExitCode {

@@ -15,6 +15,8 @@
 //! | `NEMESIS_CYCLES` | number of faults | one of each |
 //! | `NEMESIS_SOAK_MINUTES` | duration of the soak | 120 |
 //! | `NEMESIS_PAUSE_MS` | pause of each caller of the hosted service | 600 |
+//! | `NEMESIS_STATE` | its state: `memory`, `tables` or `sqlite` | `tables` |
+//! | `NEMESIS_UNSYNCED` | if set, the disks that lose power ignore SQLite's syncs | |
 //! | `NEMESIS_SEED` | repeats the choices of a run, but not its timing | random |
 
 mod chat;
@@ -125,10 +127,20 @@ fn hosted_nodes_are_upgraded_and_rolled_back_under_load() {
 
 #[test]
 #[ignore = "needs root and FUSE: hosted.sh --power-losses"]
-fn hosted_tables_lose_nothing_in_power_losses() {
-    if isolated("nemesis::hosted_tables_lose_nothing_in_power_losses") {
-        let mut service = hosted::power::start(seed(), pause());
-        endure_all(&mut service, hosted::power::POWER_LOSSES.to_vec());
+fn hosted_nodes_lose_nothing_in_power_losses() {
+    if isolated("nemesis::hosted_nodes_lose_nothing_in_power_losses") {
+        let (mut service, losses) = hosted::power::start(seed(), pause());
+        endure_all(&mut service, losses);
+        service.finish();
+    }
+}
+
+#[test]
+#[ignore = "needs root: hosted.sh --kills"]
+fn hosted_nodes_lose_nothing_in_kills() {
+    if isolated("nemesis::hosted_nodes_lose_nothing_in_kills") {
+        let mut service = Service::new(seed(), pause(), false);
+        endure_all(&mut service, hosted::kills::KILLS.to_vec());
         service.finish();
     }
 }

@@ -7,10 +7,15 @@
 //! `NEMESIS_PROGRAM` is the path of the service. Without `NEMESIS_FAULTS`, a run has each incident
 //! and two drawn faults of machines. The nodes archive their logs in each run that has a rehearsal
 //! (`rehearsal.rs`). The other runs also work with releases that have no archive.
+//!
+//! Kills (`kills.rs`), power losses (`power.rs`) and upgrades (`upgrade.rs`) also hit the same list
+//! on SQLite (`numbers/sqlite.rs`), whose databases must then pass `integrity_check` too.
 
 mod callers;
+mod database;
 mod deployments;
 pub(crate) mod incidents;
+pub(crate) mod kills;
 mod operator;
 pub(crate) mod power;
 mod program;

@@ -1,4 +1,8 @@
 //! A volume as a FUSE file system, so that unchanged programs run on it.
+//!
+//! It implements no locks, so the kernel keeps them, and they end with their process. The kernel
+//! also keeps the pages of a mapped file, such as SQLite's `-shm`, and writes them back late or
+//! never. The test itself must map no file here: its own server could wait for that mapping's lock.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -20,8 +24,7 @@ use super::volume::Volume;
 /// opened. So it remembers nothing that a power loss has taken away.
 const UNCACHED: &Duration = &Duration::ZERO;
 
-/// Reported size in blocks of 4 KiB, all free. It is small, so that a node's reserve is.
-const BLOCKS: u64 = 2048;
+const BLOCK_BYTES: u32 = 4096;
 
 /// A mounted volume; unmounted on drop.
 pub(crate) struct Mount {
@@ -204,7 +207,8 @@ impl Filesystem for Server {
     }
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
-        reply.statfs(BLOCKS, BLOCKS, BLOCKS, BLOCKS, BLOCKS, 4096, 255, 4096);
+        let blocks = self.volume().reported_bytes / u64::from(BLOCK_BYTES);
+        reply.statfs(blocks, blocks, blocks, blocks, blocks, BLOCK_BYTES, 255, BLOCK_BYTES);
     }
 }
 

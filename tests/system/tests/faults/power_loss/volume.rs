@@ -19,9 +19,13 @@ use rustix::process::{Pid, Signal, getegid, geteuid, kill_process};
 /// Name of the root directory on the disk. It is the first file, and so has FUSE's number for it.
 const ROOT: &str = "root";
 
+/// The usual size of a volume. It is small, so that a node's reserve is.
+const REPORTED_BYTES: u64 = 8 << 20;
+
 /// A power loss that waits for its moment.
 pub(crate) struct Trap {
-    /// Part of the paths whose changes count.
+    /// Part of the descriptions of the changes that count, such as `/log` or `sync of /identity`. A
+    /// final `$` stands for the end of the path.
     pub(crate) files: &'static str,
     /// Number of these changes that still succeed.
     pub(crate) skip: u64,
@@ -39,6 +43,8 @@ pub(crate) struct Volume {
     pub(crate) interrupted: Option<String>,
     /// Part of the paths of files whose syncs succeed and do nothing.
     pub(crate) ignored_syncs: Option<&'static str>,
+    /// Size that programs are told. All of it always seems free.
+    pub(crate) reported_bytes: u64,
     /// Kinds and permissions. A power loss does not change them.
     modes: BTreeMap<INodeNo, (FileType, u16)>,
     /// Inodes that were looked up since the machine has started.
@@ -58,9 +64,16 @@ impl Volume {
         let disk = SimDisk::new(seed);
         disk.put(Path::new(ROOT), Vec::new());
         let modes = [(INodeNo::ROOT, (FileType::Directory, 0o700))].into();
-        let (trap, interrupted, ignored_syncs, open) = Default::default();
-        let mut volume =
-            Volume { disk, trap, processes: Vec::new(), interrupted, ignored_syncs, modes, open };
+        let mut volume = Volume {
+            disk,
+            trap: None,
+            processes: Vec::new(),
+            interrupted: None,
+            ignored_syncs: None,
+            reported_bytes: REPORTED_BYTES,
+            modes,
+            open: BTreeMap::new(),
+        };
         volume.restart(Crash::Process);
         volume
     }
@@ -170,7 +183,7 @@ impl Volume {
 
     pub(crate) fn sync(&mut self, inode: INodeNo) -> io::Result<()> {
         let path = &self.inode(inode)?.path;
-        if self.ignored_syncs.is_some_and(|files| is_among(files, path)) {
+        if self.ignored_syncs.is_some_and(|files| has_part(&path.to_string_lossy(), files)) {
             return Ok(());
         }
         self.change("sync", inode)?.file.sync_data()
@@ -188,7 +201,8 @@ impl Volume {
 
     /// Counts the change that follows, and lets the power fail during it if its moment has come.
     fn begin(&mut self, kind: &str, path: &Path) {
-        let Some(trap) = self.trap.take_if(|trap| is_among(trap.files, path)) else { return };
+        let change = || format!("{kind} of {}", path.display());
+        let Some(trap) = self.trap.take_if(|trap| has_part(&change(), trap.files)) else { return };
         if let Some(skip) = trap.skip.checked_sub(1) {
             self.trap = Some(Trap { skip, ..trap });
             return;
@@ -196,7 +210,7 @@ impl Volume {
         self.processes.drain(..).for_each(|process| _ = kill_process(process, Signal::KILL));
         self.disk.fail_after(0, Fault::PowerOff);
         trap.others.iter().for_each(SimDisk::power_off);
-        self.interrupted = Some(format!("{kind} of {}", path.display()));
+        self.interrupted = Some(change());
     }
 
     fn check_childless(&self, entry: &Path) -> io::Result<()> {
@@ -231,6 +245,6 @@ fn permissions(mode: u32) -> u16 {
     (mode & 0o7777) as u16
 }
 
-fn is_among(files: &str, path: &Path) -> bool {
-    path.to_string_lossy().contains(files)
+fn has_part(text: &str, part: &str) -> bool {
+    part.strip_suffix('$').map_or_else(|| text.contains(part), |end| text.ends_with(end))
 }

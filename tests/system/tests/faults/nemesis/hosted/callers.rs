@@ -17,6 +17,7 @@ use telegraph_system_tests::network::address;
 use tokio::sync::{Mutex as Turn, OwnedMutexGuard};
 use tokio::time::sleep;
 
+use super::program::is_on_sqlite;
 use super::record::{Answer, List, Member, Record};
 use crate::nemesis::target::NODES;
 
@@ -132,6 +133,11 @@ impl Callers {
         Some(tail)
     }
 
+    /// Returns what SQLite's `integrity_check` says about a node's database.
+    pub(super) async fn integrity(&self, host: u8) -> Option<Value> {
+        send(self.http.get(url(host, "integrity"))).await.ok()
+    }
+
     fn note(&self, by: Member, began: u64, tail: List, written: Option<Position>) {
         let mut record = self.record();
         record.answers.push(Answer { by, began, ended: self.history.now(), tail, written });
@@ -139,7 +145,8 @@ impl Callers {
 }
 
 fn url(host: u8, path: &str) -> String {
-    format!("https://{}:8000/{path}", address(host))
+    let scheme = if is_on_sqlite() { "http" } else { "https" };
+    format!("{scheme}://{}:8000/{path}", address(host))
 }
 
 /// Panics at a problem that no fault explains.

@@ -21,6 +21,14 @@ pub(super) const TRIAL: u8 = 7;
 /// Stands for a bucket, or the copies of all backup directories. Each host has a folder in it.
 pub(super) const ARCHIVE: &str = "archive";
 
+/// Name of the SQLite database, which lies beside the data directory.
+pub(super) const DATABASE: &str = "numbers.db";
+
+/// Returns whether the program under test is `numbers/sqlite.rs`.
+pub(super) fn is_on_sqlite() -> bool {
+    env::var("NEMESIS_STATE").is_ok_and(|it| it == "sqlite")
+}
+
 /// A build of the service. The operator's commands always come from the present one.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Build {
@@ -76,8 +84,12 @@ impl Program {
     /// With `rehearses`, the trial host archives as those of production do.
     pub(super) fn server_with(&self, host: u8, build: Build, rehearses: bool) -> Process {
         let clock = Clock::of(self.directory.path(), host).install();
-        let serve = "serve --no-auth --stop-wait 0s --request-timeout 1s";
-        let mut command = self.command(host, build, &clock, serve);
+        let flags = match is_on_sqlite() {
+            true => format!("--db node-{host}/{DATABASE} --http {}:8000", address(host)),
+            false => "--no-auth --request-timeout 1s".into(),
+        };
+        let serve = format!("serve --stop-wait 0s {flags}");
+        let mut command = self.command(host, build, &clock, &serve);
         if rehearses {
             archive(&mut command, host);
         }

@@ -9,14 +9,15 @@ use std::{fs, thread};
 
 use raft_core::offline::identity::identity;
 use raft_core_base::disk::sim::Random;
+use serde_json::json;
 use telegraph_system_tests::history::History;
 use telegraph_system_tests::network::{Network, address};
-use telegraph_test_support::poll;
+use telegraph_test_support::{PATIENCE, poll, wait_until};
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
 use super::callers::{Callers, View};
-use super::program::{Build, Program, TRIAL};
+use super::program::{Build, Program, TRIAL, is_on_sqlite};
 use super::record::{List, Member, Origin};
 use crate::nemesis::clock::{self, Clock};
 use crate::nemesis::supervisor::{FAILED, RECOVERY, RETIRED, Supervisor};
@@ -189,16 +190,43 @@ impl Service {
         self.until(&what, |it| it.runtime.block_on(it.callers.read(host, u64::MAX)))
     }
 
+    /// Keeps a node away until it needs a snapshot, and waits until it has installed that.
+    pub(super) fn catch_up_by_snapshot(&mut self, host: u8) {
+        let log = self.program.log(host);
+        let installed =
+            || fs::read_to_string(&log).unwrap().matches("snapshot was installed").count();
+        let before = installed();
+        // The log is purged in the background, so one absence may not suffice.
+        wait_until(&format!("node {host} installs a snapshot"), PATIENCE, || {
+            self.crash(&[host]);
+            self.await_writes(200);
+            self.start(host);
+            self.read_all(host);
+            installed() > before
+        });
+    }
+
     /// Checks all answers so far, and returns their number.
     pub(super) fn check(&self) -> usize {
         let verdict = self.callers.record().check();
         verdict.unwrap_or_else(|anomaly| panic!("anomaly: {anomaly}"))
     }
 
-    /// Reads the whole list at each node, and checks all answers so far.
+    /// Reads the whole list at each node, and checks its database and all answers so far.
     pub(super) fn audit(&mut self) -> usize {
-        NODES.into_iter().for_each(|host| _ = self.read_all(host));
+        for host in NODES {
+            self.read_all(host);
+            if is_on_sqlite() {
+                self.check_integrity(host);
+            }
+        }
         self.check()
+    }
+
+    fn check_integrity(&mut self, host: u8) {
+        let what = format!("a check of the database at {host}");
+        let found = self.until(&what, |it| it.runtime.block_on(it.callers.integrity(host)));
+        assert!(found == json!(["ok"]), "anomaly: the database of node {host} is damaged: {found}");
     }
 
     pub(crate) fn finish(&mut self) {

@@ -1,7 +1,6 @@
 //! A rolling upgrade from a release, a rollback, and a second upgrade that is finished. The
 //! callers go on throughout.
 
-use std::fs;
 use std::time::Duration;
 
 use telegraph_test_support::{PATIENCE, wait_until};
@@ -43,7 +42,7 @@ fn roll(service: &mut Service, build: Build) {
         });
         // All others still have the other build, so the snapshot comes from that one.
         if turn == 0 {
-            with_retry(service, |service| catch_up_by_snapshot(service, host));
+            with_retry(service, |service| service.catch_up_by_snapshot(host));
         }
     }
 }
@@ -76,19 +75,5 @@ fn lead(service: &mut Service, host: u8) {
             service.order(host, &format!("transfer node-{host}"), &[Whole]);
         }
         leads(service)
-    });
-}
-
-fn catch_up_by_snapshot(service: &mut Service, host: u8) {
-    let log = service.program.log(host);
-    let installed = || fs::read_to_string(&log).unwrap().matches("snapshot was installed").count();
-    let before = installed();
-    // The log is purged in the background, so one absence may not suffice.
-    wait_until(&format!("node {host} installs a snapshot"), PATIENCE, || {
-        service.crash(&[host]);
-        service.await_writes(200);
-        service.start(host);
-        service.read_all(host);
-        installed() > before
     });
 }

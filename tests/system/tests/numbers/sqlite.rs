@@ -1,0 +1,163 @@
+//! The service of `numbers.rs` on SQLite. The host has no gateway for that, so this program answers
+//! the same requests itself, without TLS. A number is its own idempotency key.
+//!
+//! `build-release.sh` also builds this file against earlier releases, so it uses only what 0.1.4
+//! offers.
+
+mod node;
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use clap::Parser;
+use raft_core::command::KeyedRequest;
+use raft_core::error::{CommandError, ProposeError};
+use raft_core::{Context, NodeBuilder};
+use raft_core_host::embedded::{Operator, OperatorCommand, Settings};
+use raft_core_sqlite::{Error, SqliteMachine, SqliteNode, Store};
+use rusqlite::{Connection, Transaction};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::node::{describe, hurry};
+
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The rowid of a number is its place. That table has no key, so the present release gives it an
+/// index, which 0.1.4 must put up with after a rollback.
+///
+/// Each command also replaces a long text, so that a checkpoint is due every few seconds. With the
+/// index of these texts, `integrity_check` compares each of their pages.
+const SCHEMA: &str = "CREATE TABLE numbers (number INTEGER);
+    CREATE TABLE padding (slot INTEGER PRIMARY KEY, text TEXT UNIQUE)";
+
+struct Numbers;
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+enum Command {
+    Append(i64),
+}
+
+#[derive(Serialize, Deserialize)]
+enum Reply {
+    Place(i64),
+}
+
+#[derive(Deserialize)]
+enum Query {
+    /// So many numbers from the end of the list, with their places.
+    Last(u64),
+}
+
+impl SqliteMachine for Numbers {
+    type Command = Command;
+    type Reply = Reply;
+
+    const MIGRATIONS: &[&str] = &[SCHEMA];
+
+    fn apply(db: &Transaction, command: Command, _: &Context) -> rusqlite::Result<Reply> {
+        let Command::Append(number) = command;
+        let place = db.prepare_cached("INSERT INTO numbers VALUES (?)")?.insert([number])?;
+
+        let text = format!("{number:>16}").repeat(1000);
+        db.prepare_cached("REPLACE INTO padding VALUES (?, ?)")?.execute((place % 16, text))?;
+        Ok(Reply::Place(place))
+    }
+}
+
+type Member = State<SqliteNode<Numbers>>;
+type Failure = (StatusCode, Json<Value>);
+
+async fn append(member: Member, Json(command): Json<Command>) -> Result<Json<Value>, Failure> {
+    let Command::Append(number) = command;
+    let key = number.to_string();
+    let request = KeyedRequest::new(key.as_str(), key.as_str());
+
+    let answer = Box::pin(member.propose_request(request, command, TIMEOUT)).await;
+    let answer = answer.map_err(failure)?;
+    Ok(Json(json!({ "value": answer.value, "position": answer.position.to_string() })))
+}
+
+async fn query(member: Member, Json(query): Json<Query>) -> Result<Json<Value>, Failure> {
+    let Query::Last(count) = query;
+    let answer = member.read(TIMEOUT, move |db| last(db, count)).await.map_err(failure)?;
+    Ok(Json(json!({ "value": answer.value })))
+}
+
+async fn integrity(member: Member) -> Result<Json<Vec<String>>, Failure> {
+    let answer = member.read(TIMEOUT, check_integrity).await.map_err(failure)?;
+    Ok(Json(answer.value))
+}
+
+fn last(db: &Connection, count: u64) -> rusqlite::Result<Vec<(i64, i64)>> {
+    let limit = i64::try_from(count).unwrap_or(i64::MAX);
+    let mut last = db.prepare("SELECT rowid, number FROM numbers ORDER BY rowid DESC LIMIT ?")?;
+    last.query_map([limit], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()
+}
+
+fn check_integrity(db: &Connection) -> rusqlite::Result<Vec<String>> {
+    db.prepare("PRAGMA integrity_check")?.query_map([], |row| row.get(0))?.collect()
+}
+
+/// Gives status 500 to an error that no fault explains.
+fn failure(error: Error) -> Failure {
+    let (status, may_have_happened) = match &error {
+        Error::Command(CommandError::Propose(ProposeError::KeyReused { .. })) => {
+            (StatusCode::INTERNAL_SERVER_ERROR, false)
+        }
+        Error::Command(CommandError::Propose(error)) => {
+            (StatusCode::GATEWAY_TIMEOUT, error.may_have_happened())
+        }
+        Error::Read(_) | Error::NotMigrated(_) => (StatusCode::SERVICE_UNAVAILABLE, false),
+        _ => (StatusCode::INTERNAL_SERVER_ERROR, true),
+    };
+    (status, Json(json!({ "detail": error.to_string(), "may_have_happened": may_have_happened })))
+}
+
+#[derive(Parser)]
+enum Cli {
+    /// Serve the list until SIGTERM.
+    Serve {
+        #[arg(long)]
+        db: PathBuf,
+        #[arg(long)]
+        http: SocketAddr,
+        #[command(flatten)]
+        cluster: Settings,
+    },
+    #[command(flatten)]
+    Cluster(OperatorCommand),
+}
+
+#[tokio::main]
+async fn main() -> anyhow::Result<ExitCode> {
+    let operator = Operator::new("numbers").with_protocol::<Store<Numbers>>();
+    let (db, http, cluster) = match operator.parse() {
+        Cli::Serve { db, http, cluster } => (db, http, cluster),
+        Cli::Cluster(command) => return Ok(Box::pin(operator.run(command)).await),
+    };
+    tracing_subscriber::fmt().with_env_filter("warn,raft_core=info").with_ansi(false).init();
+
+    let start = |builder: NodeBuilder| Store::<Numbers>::start(builder.configure(hurry), db);
+    let running = Box::pin(operator.start(cluster, start)).await?;
+    let routes = Router::new()
+        .route("/v1/commands", post(append))
+        .route("/v1/queries", post(query))
+        .route("/integrity", get(integrity))
+        .route("/node", get(async |member: Member| describe(member.node())))
+        .with_state(running.node().clone());
+
+    let mut terminate = signal(SignalKind::terminate())?;
+    let until = running.until(async move { terminate.recv().await });
+    axum::serve(TcpListener::bind(http).await?, routes).with_graceful_shutdown(until).await?;
+    Box::pin(running.stop()).await?;
+    Ok(ExitCode::SUCCESS)
+}
