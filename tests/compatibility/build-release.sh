@@ -10,9 +10,24 @@ commit=$(git rev-parse --verify --quiet "${1:?usage: build-release.sh COMMIT}^{c
 checkout=$PWD
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 release=$target/releases/${commit:0:7}
-# The present service of the fault tests becomes an example of the release.
-service=$checkout/tests/system/tests/numbers.rs
-examples=$release/source/raft-core/host/examples
+services=tests/system/tests
+
+# The present services of the fault tests become examples of the release. So do the programs that
+# write stored data, if they are younger than the release. Only 0.1.4 and later can build all that.
+add_programs() {
+  local crates=$release/source/raft-core
+  install -D "$services/numbers.rs" "$crates/host/examples/numbers.rs"
+  install -D "$services/numbers/node.rs" "$crates/host/examples/numbers/node.rs"
+  [[ -d $crates/sqlite ]] || return 0
+  install -D "$services/numbers/sqlite.rs" "$crates/sqlite/examples/sqlite_numbers/main.rs"
+  install -D "$services/numbers/node.rs" "$crates/sqlite/examples/sqlite_numbers/node.rs"
+  cp -rn tests/compatibility/examples "$release/source/tests/compatibility"
+}
+
+# Changes with any of those programs, so that the release is built again.
+fingerprint() {
+  cat "$services"/numbers.rs "$services"/numbers/*.rs tests/compatibility/examples/*.rs | cksum
+}
 
 # Third-party crates are copied from the present build. Cargo would take our present crates for
 # those of the release, so the two builds share neither a directory nor hard links.
@@ -32,9 +47,8 @@ build() {
   rm -rf "$release"
   mkdir -p "$release/source" "$release/unfinished/examples"
   git archive "$commit" | tar -x --touch -C "$release/source"
-  cp "$service" "$examples"
-  # A program that writes a kind of data may be younger than the release that it is to record.
-  cp -rn tests/compatibility/examples "$release/source/tests/compatibility"
+  add_programs
+  fingerprint >"$release/added"
   cd "$release/source"
   export CARGO_TARGET_DIR=$PWD/target CARGO_BUILD_BUILD_DIR=$PWD/target
   export RUSTC_WORKSPACE_WRAPPER='' CARGO_INCREMENTAL=0
@@ -56,6 +70,6 @@ build() {
 mkdir -p "$target/releases"
 exec 9>"$release.lock"
 flock 9
-cmp -s "$service" "$examples/numbers.rs" || rm -rf "$release/programs"
+cmp -s <(fingerprint) "$release/added" || rm -rf "$release/programs"
 [[ -d $release/programs ]] || build >&2
 echo "$release"
