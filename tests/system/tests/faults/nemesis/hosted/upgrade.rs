@@ -1,5 +1,5 @@
-//! A rolling upgrade from a release, a rollback, and a second upgrade that is finished. The
-//! callers go on throughout.
+//! An upgrade from a release that is taken back after its first node, a whole one that is rolled
+//! back too, and a third that is finished. The callers go on throughout.
 
 use std::time::Duration;
 
@@ -15,6 +15,11 @@ pub(crate) fn run(seed: u64, pause: Duration) {
     let mut service = Service::of(Build::Release, Disks::Ext4, seed, pause);
     // The release leaves a snapshot, and a log behind it.
     service.await_writes(75);
+    let first = service.draw(&NODES);
+    replace(&mut service, first, Build::Present, Service::stop);
+    service.await_writes(75);
+    replace(&mut service, first, Build::Release, crash);
+
     for build in [Build::Present, Build::Release, Build::Present] {
         roll(&mut service, build);
     }
@@ -25,26 +30,32 @@ pub(crate) fn run(seed: u64, pause: Duration) {
     service.finish();
 }
 
-/// Gives all nodes another build. Each leads before and after its restart.
+/// Gives all nodes another build.
 fn roll(service: &mut Service, build: Build) {
     for (turn, host) in service.shuffled().into_iter().enumerate() {
-        println!("node {host} changes to {build:?}");
-        lead(service, host);
-        with_retry(service, |service| {
-            match turn % 2 {
-                0 => service.stop(host),
-                _ => service.crash(&[host]),
-            }
-            service.await_majority();
-            *service.supervisor.process(host) = service.program.server(host, build);
-            service.start(host);
-            lead(service, host);
-        });
+        replace(service, host, build, if turn % 2 == 0 { Service::stop } else { crash });
         // All others still have the other build, so the snapshot comes from that one.
         if turn == 0 {
             with_retry(service, |service| service.catch_up_by_snapshot(host));
         }
     }
+}
+
+/// Gives a node another build. It leads before and after its restart.
+fn replace(service: &mut Service, host: u8, build: Build, end: fn(&mut Service, u8)) {
+    println!("node {host} changes to {build:?}");
+    lead(service, host);
+    with_retry(service, |service| {
+        end(service, host);
+        service.await_majority();
+        *service.supervisor.process(host) = service.program.server(host, build);
+        service.start(host);
+        lead(service, host);
+    });
+}
+
+fn crash(service: &mut Service, host: u8) {
+    service.crash(&[host]);
 }
 
 fn finishes(service: &mut Service, host: u8) -> bool {
