@@ -7,8 +7,13 @@
 //! | `migrate` | waits until the last migration has been applied |
 //! | `KEY: SQL` | runs the statement once for the key, and prints the rows that it returns |
 //! | `dump` | prints the schema and all rows |
+//! | `history` | prints the stored hashes of the migrations, which 0.1.4 lacks |
+//! | `flood` | proposes more idempotency keys than the default table holds |
+//! | `keys` | prints whether that table has grown, and whether its size counts as an operator's |
 //! | `snapshot` | takes a snapshot |
 //! | `die` | ends the process without closing anything |
+//!
+//! `build-release.sh` also builds this file against 0.1.4, so it uses only what that offers.
 
 #![allow(clippy::print_stdout, reason = "the test reads the answers there")]
 
@@ -16,6 +21,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
+use futures_util::stream::{self, TryStreamExt as _};
 use raft_core::command::KeyedRequest;
 use raft_core::{Context, Node};
 use raft_core_sqlite::{Error, Input, SqliteMachine, SqliteNode, Store};
@@ -25,6 +31,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Room of the default table of idempotency keys.
+const DEFAULT_KEYS: u32 = 131_072;
 
 /// Stored data contains these texts, so only append to them.
 const MIGRATIONS: &[&str] = &[
@@ -64,6 +73,8 @@ const QUESTIONS: [&str; 8] = [
     "SELECT * FROM cheap ORDER BY name",
     "SELECT rowid FROM search WHERE search MATCH 'tea' ORDER BY rowid",
 ];
+
+const HISTORY: &str = "SELECT number, hex(hash) FROM _raft_migrations ORDER BY number";
 
 struct Shop<const BUILD: usize>;
 
@@ -130,6 +141,9 @@ async fn play<const BUILD: usize>(
         let answer = match step.as_str() {
             "migrate" => migrate(&shop).await?,
             "dump" => json!(shop.read(TIMEOUT, dump).await?.value),
+            "history" => json!(shop.read(TIMEOUT, |db| rows(db, HISTORY)).await?.value),
+            "flood" => Box::pin(flood(&shop)).await?,
+            "keys" => keys(shop.node())?,
             "snapshot" => json!(shop.node().take_snapshot().await?.to_string()),
             "die" => std::process::exit(0),
             _ => write(&shop, step).await?,
@@ -161,6 +175,24 @@ async fn write<const BUILD: usize>(
         Err(Error::Rejected { reason, .. }) => Ok(json!({ "rejected": format!("{reason:?}") })),
         Err(error) => Err(error.into()),
     }
+}
+
+/// The keys are consecutive numbers, so that a record of them compresses well.
+async fn flood<const BUILD: usize>(shop: &SqliteNode<Shop<BUILD>>) -> anyhow::Result<Value> {
+    let propose = |number: u32| async move {
+        let request = KeyedRequest::new(u128::from(number).to_be_bytes(), "probe");
+        Box::pin(shop.propose_request(request, Command::Probe, TIMEOUT)).await.map(drop)
+    };
+    let numbers = stream::iter((1..=DEFAULT_KEYS + 1000).map(Ok::<_, Error>));
+    numbers.try_for_each_concurrent(512, propose).await?;
+    Ok(json!("flooded"))
+}
+
+fn keys(node: &Node) -> anyhow::Result<Value> {
+    let metrics = node.metrics();
+    let limit = metrics.lines().find_map(|it| it.strip_prefix("raft_idempotency_keys_limit "));
+    let limit: u32 = limit.context("the metrics lack the limit")?.parse()?;
+    Ok(json!({ "is_grown": limit > DEFAULT_KEYS, "is_set": node.key_limits().is_some() }))
 }
 
 fn dump(db: &Connection) -> rusqlite::Result<Vec<Vec<String>>> {

@@ -7,6 +7,7 @@ mod host;
 mod keys;
 mod overload;
 mod reach;
+mod rollback;
 mod sqlite;
 mod tables;
 mod typed;

@@ -9,7 +9,7 @@ mod credentials;
 mod formats;
 pub(crate) mod host;
 mod keys;
-mod ledger;
+pub(crate) mod ledger;
 mod library;
 pub(crate) mod members;
 mod migrations;
@@ -17,6 +17,7 @@ mod record;
 mod records;
 pub(crate) mod remote;
 mod retries;
+pub(crate) mod sqlite;
 mod story;
 
 use std::fs;

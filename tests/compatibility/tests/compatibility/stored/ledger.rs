@@ -66,7 +66,7 @@ fn check_restores(original: &Path, program: &str) {
     assert_eq!([ledger.balance("cash"), ledger.balance("bank")], [100, 7]);
 }
 
-pub(super) fn copy_without(original: &Path, folders: &[&str]) -> TempDir {
+pub(crate) fn copy_without(original: &Path, folders: &[&str]) -> TempDir {
     let root = tempfile::tempdir().unwrap();
     let copied = clean_command("cp").arg("-a").arg(original.join(".")).arg(root.path()).status();
     assert!(copied.unwrap().success());

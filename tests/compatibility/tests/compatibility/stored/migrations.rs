@@ -6,15 +6,11 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use telegraph_service::testing::{free_address, text};
 use tempfile::TempDir;
 
 use crate::site::programs::Programs::{self, New};
-use crate::site::programs::printed;
-use crate::stored::ledger::copy_without;
 use crate::stored::records::check_with_releases;
-
-const PROGRAM: &str = "examples/sqlite_shop";
+use crate::stored::sqlite::{back_up, check_each_way, play};
 
 /// Each start of the service, with its build and the steps of `examples/sqlite_shop.rs`.
 const STORY: [(&str, &[&str]); 5] = [
@@ -66,16 +62,7 @@ const STORY: [(&str, &[&str]); 5] = [
 
 #[test]
 fn a_migrated_database_opens_is_replayed_and_is_restored_whole() {
-    check_with_releases("migrations", &write(New), |original| {
-        check_answers(copy_without(original, &[]).path());
-
-        let without_store = copy_without(original, &["store"]);
-        check_answers(without_store.path());
-
-        let restored = copy_without(original, &["store", "data"]);
-        restore(restored.path());
-        check_answers(restored.path());
-    });
+    check_with_releases("migrations", &write(New), |root| check_each_way(root, check_answers));
 }
 
 /// Plays the story, and saves the answers to its writes and its dump in `answers.json`.
@@ -92,10 +79,7 @@ pub(super) fn write(programs: Programs) -> TempDir {
     answers.retain(|(step, _)| !["migrate", "snapshot"].contains(step));
     fs::write(root.join("answers.json"), serde_json::to_string_pretty(&answers).unwrap()).unwrap();
 
-    let data = root.join("data");
-    let backup = root.join("shop.backup");
-    let arguments = ["--json", "backup", text(&data), text(&backup)];
-    printed(&programs.run("raft-core", &arguments));
+    back_up(root, programs);
     directory
 }
 
@@ -109,19 +93,4 @@ fn check_answers(root: &Path) {
     steps.push("new: INSERT INTO items (name) VALUES ('mate') RETURNING id");
     expected.push(["[Integer(6)]"].into());
     assert_eq!(play(root, New, "5", &steps), expected);
-}
-
-fn restore(root: &Path) {
-    let backup = root.join("shop.backup");
-    let data = format!("--data-dir={}", text(&root.join("data")));
-    let member = format!("--member=1={}", free_address());
-    let arguments = ["--json", "restore", text(&backup), &data, "--node-id=1", &member];
-    printed(&New.run("raft-core", &arguments));
-}
-
-fn play(root: &Path, programs: Programs, build: &str, steps: &[&str]) -> Vec<Value> {
-    fs::create_dir_all(root.join("store")).unwrap();
-    let address = free_address().to_string();
-    let arguments = [&[build, text(root), &address], steps].concat();
-    serde_json::from_value(printed(&programs.run(PROGRAM, &arguments))).unwrap()
 }
