@@ -6,7 +6,9 @@
 
 mod browser;
 mod credentials;
+mod database;
 mod formats;
+mod grown_keys;
 pub(crate) mod host;
 mod keys;
 pub(crate) mod ledger;

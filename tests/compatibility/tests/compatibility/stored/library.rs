@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use crate::site::programs::Programs::{self, New};
-use crate::stored::records::{Records, check_with_releases};
+use crate::stored::records::{Records, check_with_releases, for_each_release_with};
 use crate::stored::retries::check_restore;
 
 #[test]
@@ -32,8 +32,8 @@ fn an_import_is_restored_and_a_recorded_replay_passes() {
     });
 }
 
-/// The commit of 0.1.4.
-const LAST_TO_ACCEPT_RENAMES: &str = "3a017b9";
+/// The commits of 0.1.3 and 0.1.4. No earlier release has recorded an import.
+const ACCEPTING_RENAMES: [&str; 2] = ["cbcf5e5", "3a017b9"];
 
 /// The state of the import, whose field was called `holders`. Each number is another build.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -75,10 +75,18 @@ async fn buyers<const BUILD: u8>(root: &Path) -> Result<Vec<String>, StartError>
 #[test]
 fn only_the_backups_and_snapshots_of_releases_that_accepted_renames_open_under_other_names() {
     let runtime = Runtime::new().unwrap();
-    let present = runtime.block_on(buyers::<1>(write(New).path()));
-    assert!(matches!(present, Err(StartError::Schema(_))), "{present:?}");
+    let check_refusal = |root: TempDir| {
+        let found = runtime.block_on(buyers::<1>(root.path()));
+        assert!(matches!(found, Err(StartError::Schema(_))), "{found:?}");
+    };
+    check_refusal(write(New));
+    for_each_release_with("library", |records| {
+        if !ACCEPTING_RENAMES.contains(&records.release()) {
+            check_refusal(records.unpack("library"));
+        }
+    });
 
-    let root = Records::of(LAST_TO_ACCEPT_RENAMES).unpack("library");
+    let root = Records::of(ACCEPTING_RENAMES[1]).unpack("library");
     assert_eq!(runtime.block_on(buyers::<1>(root.path())).unwrap(), ["alice", "bob"]);
     assert_eq!(runtime.block_on(buyers::<2>(root.path())).unwrap(), ["alice", "bob"]);
 }

@@ -1,6 +1,7 @@
 //! An SQLite database that has had five migrations: three before its snapshot, and two in the log
 //! behind that. In the record of 0.1.4, the last one has also failed once, before a correction of
-//! the data.
+//! the data. From 0.2.0 on, the log has them as scripts, and the database and its snapshot have
+//! their hashes.
 
 use std::fs;
 use std::path::Path;
@@ -55,6 +56,7 @@ const STORY: [(&str, &[&str]); 5] = [
             "j: INSERT INTO items (name) VALUES ('black tea')",
             "k: UPDATE stock SET count = abs(random() % 99) WHERE shelf = '' RETURNING count",
             "dump",
+            "history",
             "die",
         ],
     ),
@@ -65,7 +67,7 @@ fn a_migrated_database_opens_is_replayed_and_is_restored_whole() {
     check_with_releases("migrations", &write(New), |root| check_each_way(root, check_answers));
 }
 
-/// Plays the story, and saves the answers to its writes and its dump in `answers.json`.
+/// Plays the story, and saves the answers to its writes and reads in `answers.json`.
 pub(super) fn write(programs: Programs) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path();

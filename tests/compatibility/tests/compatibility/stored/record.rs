@@ -15,8 +15,8 @@ use crate::site::{Site, steps};
 use crate::stored::members::{Kind, Members, NEVER};
 use crate::stored::records::{Records, remove};
 use crate::stored::{
-    answer, browser, credentials, formats, host, keys, ledger, library, migrations, remote,
-    restore_managers, retries, story,
+    answer, browser, credentials, database, formats, grown_keys, host, keys, ledger, library,
+    migrations, remote, restore_managers, retries, story,
 };
 
 /// Keys whose values are not stored: wording, and the circumstances of one run.
@@ -58,6 +58,8 @@ fn a_release_is_recorded() {
     pack(&records, "ledger", ledger::write(Old, ledger::OWN_STORE).path());
     pack(&records, "sqlite", ledger::write(Old, ledger::SQLITE_STORE).path());
     pack(&records, "migrations", migrations::write(Old).path());
+    pack(&records, "database", database::write(Old).path());
+    pack(&records, "grown-keys", grown_keys::write(Old).path());
     pack(&records, "set-back", retries::write_two_pasts(Old).path());
     record_messenger(&records);
     record_members(&records, Kind::Typed);
@@ -159,7 +161,8 @@ fn lose_a_device(site: &mut Site) {
     site.hours_ahead = 0;
 }
 
-/// Records a profile that has seen a restore of the managers, and has a paired browser.
+/// Records a profile that has seen a restore of the managers, and has a paired browser. A second
+/// one has noted that its key is younger than the restore, so its password can change alone.
 fn record_browser(records: &Records) {
     let root = tempfile::tempdir().unwrap();
     let mut site = Site::prepare(root.path(), Old);
@@ -171,12 +174,13 @@ fn record_browser(records: &Records) {
     site.play("alice login \n alice online");
     let agreed = site.system.profile("alice").join("account-instance");
     wait_until("the profile has noted the restore", PATIENCE, || agreed.exists());
-    site.play("alice offline");
+    site.play("alice offline \n bob register bob");
+    fs::write(site.root.join("secret"), "another long secret 5c1e\n").unwrap();
     browser::pair(&site);
     stop(&mut site.system.managers);
     pack(records, "browser", &site.root);
     site.start(&[]);
-    note(records, "browser", "alice browsers list \n alice whoami", |it| answer(&site, it));
+    note(records, "browser", story::BROWSER_QUESTIONS, |it| answer(&site, it));
 }
 
 /// Records two purchases. The questions repeat them in the other order, and add a third.

@@ -137,6 +137,11 @@ pub(super) const ARCHIVE_QUESTIONS: &str = "
     alice/imported files save #fetched ~/imported
     SHA256 imported";
 
+pub(super) const BROWSER_QUESTIONS: &str = "
+    alice browsers list
+    alice whoami
+    bob passwd --new-password-file ~/secret";
+
 /// Changes in a cluster with a roster. `%` is as in [`ACCOUNTS`].
 pub(super) const KEYS: &str = r#"
     operator roster renew --dir ~/certs --strict on
