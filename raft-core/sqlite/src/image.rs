@@ -18,12 +18,14 @@ use std::thread;
 
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
+use rusqlite::hooks::{AuthContext, Authorization};
 use rusqlite::types::ValueRef;
 
 use crate::bindings::parameter;
 use crate::error::Error;
 use crate::history::History;
 use crate::schema::{self, Key, Object, quote};
+use crate::staging::Staging;
 use crate::state::Migrated;
 
 const MAGIC: &[u8; 7] = b"raftsql";
@@ -145,9 +147,14 @@ impl Writer<'_> {
 
 /// Sets up a connection for [`Image::load`], before its transaction. Rows arrive before their
 /// parents, and may be older than their checks.
-pub(crate) fn prepare_loading(db: &Connection) -> rusqlite::Result<()> {
-    // The service may have turned this on. It forbids the way in which virtual tables are loaded.
+pub(crate) fn prepare_loading(db: &mut Connection) -> rusqlite::Result<()> {
+    // The service may have set these. They could forbid the writes to `sqlite_schema`, or make
+    // SQLite skip a `REINDEX` in silence. Only some versions of rusqlite return a result.
     db.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, false)?;
+    let _ = db.authorizer(None::<fn(AuthContext<'_>) -> Authorization>);
+
+    // The service may also have told SQLite to keep changed pages and sorted keys in memory.
+    db.execute_batch("PRAGMA cache_spill = ON; PRAGMA temp_store = FILE")?;
     db.execute_batch("PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON")
 }
 
@@ -194,16 +201,17 @@ impl<'a> Image<'a> {
 
     /// Fills a database that has `sqlite_sequence`, and no object of the service.
     pub(crate) fn load(mut self, db: &Connection) -> Result<(), Error> {
+        let mut staging = Staging::new(db);
         let (mut buffer, mut insert, mut column) = (Vec::new(), None, 0_usize);
         loop {
             let value = match self.take()? {
-                [b'E'] if column == 0 => return Ok(()),
+                [b'E'] if column == 0 => return Ok(staging.finish()?),
                 [b'X'] if column == 0 => {
-                    db.execute_batch(self.sql(&mut buffer)?)?;
+                    staging.execute(self.sql(&mut buffer)?)?;
                     continue;
                 }
                 [b'P'] if column == 0 => {
-                    insert = Some(db.prepare(self.sql(&mut buffer)?)?);
+                    insert = Some(staging.prepare(self.sql(&mut buffer)?)?);
                     continue;
                 }
                 [b'n'] => ValueRef::Null,

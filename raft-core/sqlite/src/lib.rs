@@ -18,10 +18,10 @@
 //! lists the objects of a database, and locks its tables against other connections.
 //! `inspection.rs` finds what cannot be replicated, for which it reads SQL with `syntax.rs`.
 //!
-//! `image.rs` writes and loads snapshots. `plain.rs` uses them for import and export, after the
-//! checks of `source.rs`. `node.rs` is the handle of a running member, and `pool.rs` runs its
-//! reads. The thread of `upkeep.rs` keeps the WAL short, for which it holds reads back at
-//! `gate.rs`.
+//! `image.rs` writes snapshots, and loads them through `staging.rs`. `plain.rs` uses them for
+//! import and export, after the checks of `source.rs`. `node.rs` is the handle of a running member,
+//! and `pool.rs` runs its reads. The thread of `upkeep.rs` keeps the WAL short, for which it holds
+//! reads back at `gate.rs`.
 //!
 //! `database.rs` is a ready-made machine on top of all that, and `limits.rs` bounds its commands.
 
@@ -51,6 +51,7 @@ mod schema;
 mod script;
 mod shared;
 mod source;
+mod staging;
 mod state;
 mod store;
 mod syntax;

@@ -107,7 +107,7 @@ fn on_large_stack<T: Send>(work: impl FnOnce() -> Result<T, Error> + Send) -> Re
 
 fn copy(mut view: Connection, to: &File) -> Result<(), Error> {
     let mut loader = to.open()?;
-    image::prepare_loading(&loader)?;
+    image::prepare_loading(&mut loader)?;
     let db = loader.transaction()?;
     db.execute_batch(state::CREATE_SEQUENCE)?;
     db.execute_batch("DROP TABLE _raft_sequence")?;

@@ -171,7 +171,7 @@ impl Writer {
 
         // This connection has no guards, and spills.
         let mut loader = file.open()?;
-        image::prepare_loading(&loader)?;
+        image::prepare_loading(&mut loader)?;
         let db = loader.transaction_with_behavior(Immediate)?;
         schema::clear(&db)?;
         image.as_ref().map(|image| image.history.clone()).unwrap_or_default().write(&db)?;

@@ -163,9 +163,9 @@ fn memory_does_not_grow_with_a_database_of_a_gigabyte() {
 fn go_through_life(megabytes: u64) {
     let rows = megabytes * 1000;
     let mut member = Member::with(&format!(
-        "CREATE TABLE t (id INTEGER PRIMARY KEY, name, data);
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, name, data, token UNIQUE);
          WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows})
-         INSERT INTO t SELECT i, i * 7919 % 1000003, zeroblob(990) FROM n"
+         INSERT INTO t SELECT i, i * 7919 % 1000003, zeroblob(990), printf('%032d', i) FROM n"
     ));
     let change = "UPDATE t SET name = name + 1; CREATE INDEX by_name ON t (name)";
     assert_eq!(member.step(migration(2, change)), Err(Rejected::Migrated));

@@ -11,6 +11,7 @@ mod database;
 mod disk;
 mod guards;
 mod history;
+mod images;
 mod import;
 mod migrations;
 mod oracle;

@@ -16,9 +16,10 @@ use std::time::{Instant, UNIX_EPOCH};
 use std::{env, thread};
 
 use raft_core::testing::{MachineSuite, Random};
-use raft_core_sqlite::Rejected;
+use raft_core_sqlite::{Rejected, Store};
 use rusqlite::ffi;
 
+use crate::images::{assert_same_schema, open};
 use crate::oracle::{Oracle, rows};
 use crate::property::author::Author;
 use crate::script::{LOCKED_VTAB, Member, Outcome, Script, Step, query, reopen};
@@ -112,6 +113,7 @@ fn check(seed: u64) -> Vec<Outcome> {
             1 => {
                 let spare = spare.get_or_insert_with(Member::new);
                 spare.follow(&mut member);
+                assert_same_schema(&member.path, &spare.path);
                 std::mem::swap(&mut member, spare);
             }
             2 => maintain(&member, "ANALYZE"),
@@ -130,7 +132,21 @@ fn check(seed: u64) -> Vec<Outcome> {
     if let Some(image) = history.image.filter(|_| !has_vacuumed) {
         assert!(member.image() == image, "batches, restarts and restores give another image");
     }
+    check_copies(&mut member, &history.rows);
     history.outcomes
+}
+
+/// Loads the member's image into a new member, and exports its database.
+fn check_copies(member: &mut Member, expected_rows: &[String]) {
+    let mut restored = Member::new();
+    restored.follow(member);
+    let exported = member.beside("exported.db");
+    Store::<Script>::export(&member.path, &exported).unwrap();
+
+    for copy in [&restored.path, &exported] {
+        assert_same_schema(&member.path, copy);
+        assert_eq!(rows(&open(copy)), expected_rows);
+    }
 }
 
 fn maintain(member: &Member, sql: &str) {
