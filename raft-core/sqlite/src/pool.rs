@@ -1,14 +1,18 @@
 //! Runs reads on blocking threads, each with a connection that is kept for the next.
 //!
 //! Reads wait in one line. A worker takes one at a time, and keeps its transaction for all that
-//! had arrived when it began. While any read waits, one further worker is on its way, so a slow
-//! read holds up no other.
+//! had arrived when it began. To wake a further worker costs more than a small read, so one worker
+//! serves all of those, while a standby watches the line. If the line stalls, the standby becomes a
+//! worker, and each waiting read then gets its own. A slow read thus delays others by about a
+//! millisecond at most.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use raft_core::Answer;
 use raft_core::error::ReadError;
@@ -28,6 +32,12 @@ const WORKERS: usize = 16;
 /// Age from which a transaction serves no further read, so that it does not keep the WAL in use.
 const SHARED_FOR: Duration = Duration::from_millis(5);
 
+/// Longest read that is small. It is about the time that it takes to wake a worker.
+const SMALL_READ: Duration = Duration::from_micros(50);
+
+/// Time between two looks of the standby. The line has stalled if a read has waited for all of it.
+const STANDBY_PAUSE: Duration = Duration::from_micros(500);
+
 /// Number of SQLite's instructions after which a read looks whether its caller has left.
 const STEPS_BETWEEN_LOOKS: i32 = 500;
 
@@ -36,6 +46,8 @@ pub(crate) struct Pool {
     gate: Arc<Gate>,
     runtime: Handle,
     line: Mutex<Line>,
+    /// Whether the last read to end was not small, or the line has stalled since then.
+    are_reads_slow: AtomicBool,
 }
 
 #[derive(Default)]
@@ -46,11 +58,16 @@ struct Line {
     workers: usize,
     /// Whether a worker has been called, and has not looked at the line yet.
     is_worker_coming: bool,
+    /// Whether a read has been taken since a worker has last left. If not, any remaining workers
+    /// have been busy with their reads for a while.
+    is_attended: bool,
+    has_standby: bool,
     idle: Vec<Connection>,
 }
 
-/// Runs the caller's closure, and sends the outcome. Returns `false` if the closure has panicked.
-type Look = Box<dyn FnOnce(Result<(&Connection, State), Error>) -> bool + Send>;
+/// Runs the caller's closure, and sends the outcome. Returns how long the closure has taken, or
+/// `None` if it has panicked.
+type Look = Box<dyn FnOnce(Result<(&Connection, State), Error>) -> Option<Duration> + Send>;
 
 struct Read {
     arrival: u64,
@@ -85,7 +102,13 @@ struct View {
 impl Pool {
     /// Reads will run on the blocking threads of the present runtime.
     pub(crate) fn new(file: File, gate: Arc<Gate>) -> Pool {
-        Pool { file, gate, runtime: Handle::current(), line: Mutex::default() }
+        Pool {
+            file,
+            gate,
+            runtime: Handle::current(),
+            line: Mutex::default(),
+            are_reads_slow: AtomicBool::new(false),
+        }
     }
 
     /// Runs `look` in one transaction, on a database that must have had `commits`.
@@ -98,19 +121,21 @@ impl Pool {
         let presence = Presence(Arc::default());
         let (sender, mut outcome) = oneshot::channel();
         let look: Look = Box::new(move |view| {
+            let began = Instant::now();
             let answer = catch_unwind(AssertUnwindSafe(|| {
                 let (db, state) = view?;
                 Ok(Answer { position: state.position, value: look(db)? })
             }));
-            let has_returned = answer.is_ok();
+            // The time ends here, because the caller may take this processor once it is woken.
+            let took = answer.is_ok().then(|| began.elapsed());
             let _ = sender.send(answer);
-            has_returned
+            took
         });
         self.line_up(commits, Arc::clone(&presence.0), look);
 
         let outcome = match tokio::time::timeout(timeout, &mut outcome).await {
             Ok(outcome) => outcome,
-            Err(_) if presence.0.has_turn.load(Ordering::Relaxed) => outcome.await,
+            Err(_) if presence.0.has_turn.load(Relaxed) => outcome.await,
             Err(_) => return Err(ReadError::Timeout.into()),
         };
         // The read is dropped only if the runtime is shutting down.
@@ -124,36 +149,75 @@ impl Pool {
         line.arrivals += 1;
         let read = Read { arrival: line.arrivals, commits, caller, look };
         line.waiting.push_back(read);
-        self.call_worker(line);
+        self.call_help(line);
         drop(abandoned);
     }
 
-    fn call_worker(self: &Arc<Self>, mut line: MutexGuard<'_, Line>) {
+    /// Makes sure that a waiting read depends on no worker that is busy with another one.
+    fn call_help(self: &Arc<Self>, mut line: MutexGuard<'_, Line>) {
         if line.waiting.is_empty() || line.is_worker_coming || line.workers == WORKERS {
             return;
         }
-        line.is_worker_coming = true;
-        line.workers += 1;
+        let task: fn(&Arc<Pool>) = if !line.is_attended || self.are_reads_slow.load(Relaxed) {
+            line.is_worker_coming = true;
+            line.workers += 1;
+            Pool::arrive
+        } else if !line.has_standby {
+            line.has_standby = true;
+            Pool::stand_by
+        } else {
+            return;
+        };
         drop(line);
 
         let pool = Arc::clone(self);
-        self.runtime.spawn_blocking(move || pool.work());
+        self.runtime.spawn_blocking(move || task(&pool));
     }
 
-    fn work(self: Arc<Self>) {
+    fn arrive(self: &Arc<Self>) {
         let mut line = self.line();
         line.is_worker_coming = false;
+        self.work(line);
+    }
+
+    /// Watches the line until it stalls, or until no more reads arrive.
+    fn stand_by(self: &Arc<Self>) {
+        let mut line = self.line();
+        loop {
+            let arrivals = line.arrivals;
+            drop(line);
+            thread::sleep(STANDBY_PAUSE);
+
+            line = self.line();
+            let has_stalled = line.waiting.front().is_some_and(|it| it.arrival <= arrivals);
+            if has_stalled || line.arrivals == arrivals {
+                break;
+            }
+        }
+
+        line.has_standby = false;
+        if !line.waiting.is_empty() && line.workers < WORKERS {
+            self.are_reads_slow.store(true, Relaxed);
+            line.workers += 1;
+            self.work(line);
+        }
+    }
+
+    /// Serves reads until none waits.
+    fn work<'a>(self: &'a Arc<Self>, mut line: MutexGuard<'a, Line>) {
         let mut reader = line.idle.pop().map(|db| Reader { db, view: None });
 
         loop {
             if let Some(read) = line.waiting.pop_front() {
-                self.call_worker(line);
+                line.is_attended = true;
+                self.call_help(line);
                 reader = self.serve(reader, read);
             } else if let Some(open) = reader.take_if(|it| it.view.is_some()) {
                 drop(line);
                 reader = open.end_view();
             } else {
                 line.idle.extend(reader.map(|it| it.db));
+                line.is_attended = false;
                 line.workers -= 1;
                 return;
             }
@@ -180,12 +244,16 @@ impl Pool {
         }
 
         // Unlike an interrupt, the handler cannot come too early, or hit the next read.
-        read.caller.has_turn.store(true, Ordering::Relaxed);
+        read.caller.has_turn.store(true, Relaxed);
         let caller = read.caller;
         let _ = reader.db.progress_handler(STEPS_BETWEEN_LOOKS, Some(move || caller.has_left()));
-        let has_returned = (read.look)(Ok((&reader.db, state)));
+        let took = (read.look)(Ok((&reader.db, state)));
         let _ = reader.db.progress_handler(0, None::<fn() -> bool>);
-        has_returned.then_some(reader)
+
+        // After a panic, the connection may be in any state.
+        let took = took?;
+        self.are_reads_slow.store(took > SMALL_READ, Relaxed);
+        Some(reader)
     }
 
     /// Returns a reader in a transaction that began after a read had arrived.
@@ -229,12 +297,12 @@ impl Reader {
 
 impl Caller {
     fn has_left(&self) -> bool {
-        self.has_left.load(Ordering::Relaxed)
+        self.has_left.load(Relaxed)
     }
 }
 
 impl Drop for Presence {
     fn drop(&mut self) {
-        self.0.has_left.store(true, Ordering::Relaxed);
+        self.0.has_left.store(true, Relaxed);
     }
 }

@@ -70,6 +70,8 @@ async fn reads_end_when_their_callers_have_left() {
 async fn a_slow_read_sees_one_position_and_holds_up_no_other_call() {
     let site = Site::of(1);
     let node = site.start_alone::<Notes>().await;
+    // After a small read, the node expects the next one to be small too.
+    node.read(PATIENCE, |_| Ok(())).await.unwrap();
     let (begins, has_begun) = oneshot::channel();
     let (release, released) = mpsc::channel();
     let look = move |db: &Connection| {
