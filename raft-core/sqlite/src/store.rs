@@ -254,7 +254,11 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
+        // A checkpoint that has the writer must end first, or it would wait for this snapshot.
+        let writer = self.shared.writer();
         let pass = self.shared.gate.admit_snapshot();
+        drop(writer);
+
         let view = self.view().map_err(|error| self.failed(error))?;
         let migrated = self.state().migrated;
         Ok(Box::new(move |to| {

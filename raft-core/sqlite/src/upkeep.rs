@@ -5,16 +5,20 @@
 //! the open ones, and then takes the writer's connection for a checkpoint of the remainder.
 //! Commands wait only for that last step.
 //!
+//! A restore needs no pause of this thread. It is one more transaction on the same file, and has
+//! the writer's connection locked like any other.
+//!
 //! A long read defeats an attempt. The next one comes at twice the size, with twice the patience.
 //! The WAL is thus bounded for reads of any finite length, and a single endless one costs little.
 
-use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError, TryRecvError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
+use std::{fs, mem};
 
+use raft_core::Position;
 use rusqlite::{Connection, ErrorCode, Result};
 use tokio::sync::watch;
 
@@ -22,7 +26,6 @@ use crate::error::Error;
 use crate::file::File;
 use crate::progress::Progress;
 use crate::shared::Shared;
-use crate::state::State;
 use crate::{checkpoint, schema};
 
 /// Name of the task in `status` and in the metrics.
@@ -60,8 +63,10 @@ struct Keeper {
     wal: PathBuf,
     progress: watch::Receiver<Progress>,
     stop: mpsc::Receiver<()>,
-    /// The state at the last look.
-    seen: State,
+    /// Number of the commits that need no further look at the WAL.
+    commits: i64,
+    /// Position of the last command, and when it was first seen.
+    position: Position,
     commanded_at: Instant,
     slow_look_at: Instant,
     /// Number of attempts that have failed in a row, and the size of the WAL at the last.
@@ -85,7 +90,8 @@ impl Upkeep {
             wal,
             progress,
             stop,
-            seen: State::default(),
+            commits: 0,
+            position: Position::default(),
             commanded_at: Instant::now(),
             slow_look_at: Instant::now(),
             failures: 0,
@@ -117,18 +123,22 @@ impl Keeper {
             // After a failed sync, the system may have dropped pages that it still shows.
             let code = error.sqlite_error_code();
             if matches!(code, Some(ErrorCode::SystemIoFailure | ErrorCode::DatabaseCorrupt)) {
-                return drop(self.shared.fault.set(why));
+                let _ = self.shared.fault.set(why);
+                // While this connection is open, no other one deletes the WAL when it closes. The
+                // next process then copies all its pages again.
+                return mem::forget(self.db);
             }
         }
     }
 
     fn look(&mut self) -> Result<()> {
         let state = self.progress.borrow().state;
-        if state.position != self.seen.position {
+        if state.position != self.position {
+            self.position = state.position;
             self.commanded_at = Instant::now();
         }
-        if state.commits > self.seen.commits {
-            self.seen = state;
+        if state.commits > self.commits {
+            self.commits = state.commits;
             checkpoint::run_beside_writes(&self.db)?;
             self.bound()?;
         }
@@ -172,7 +182,8 @@ impl Keeper {
         Ok(())
     }
 
-    /// Returns whether the next commit begins the WAL anew.
+    /// Lets the next commit begin the WAL anew, unless a snapshot has just begun. Returns `false`
+    /// if a read has prevented that.
     fn restart(&mut self, limit: u64) -> Result<bool> {
         let patience = PATIENCE.saturating_mul(2_u32.saturating_pow(self.failures));
         let Some(closed) = self.shared.gate.close(patience) else { return Ok(false) };
@@ -183,8 +194,12 @@ impl Keeper {
         // What the reads have kept in the WAL is copied before commands have to wait.
         checkpoint::run_beside_writes(&self.db)?;
         let writer = self.shared.writer();
+        // Commands would wait for it in vain. None can begin from here on.
+        if self.shared.gate.has_snapshot() {
+            return Ok(true);
+        }
         // The file keeps its size until the next commit, so the next look must wait for that.
-        self.seen.commits = writer.state.commits;
+        self.commits = writer.state.commits;
         checkpoint::restart(&writer.db, limit, PATIENCE)
     }
 
