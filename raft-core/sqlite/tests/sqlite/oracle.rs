@@ -7,7 +7,7 @@ use raft_core_sqlite::{Rejected, SqliteMachine as _};
 use rusqlite::{Connection, ffi};
 use tempfile::TempDir;
 
-use crate::script::{Command, Outcome, Script, Step, query, run};
+use crate::script::{Outcome, Script, Step, query, run};
 
 pub(crate) struct Oracle {
     db: Connection,
@@ -23,7 +23,9 @@ impl Oracle {
     /// Takes the next step. Migrations must come in their order.
     pub(crate) fn step(&mut self, step: &Step) -> Outcome {
         match step {
-            Step::Command(command) | Step::Seeded(_, command) => self.transact(command.clone()),
+            Step::Command(command) | Step::Seeded(_, command) => {
+                self.transact(|db| run(db, command.clone()))
+            }
             Step::Migration { sql, .. } => {
                 Err(self.migrate(&format!("PRAGMA foreign_keys = OFF; {sql}")))
             }
@@ -35,9 +37,13 @@ impl Oracle {
         rows(&self.db)
     }
 
-    fn transact(&self, command: Command) -> Outcome {
+    /// Commits what `work` has done, unless it fails.
+    pub(crate) fn transact(
+        &self,
+        work: impl FnOnce(&Connection) -> rusqlite::Result<String>,
+    ) -> Outcome {
         self.db.execute_batch("BEGIN").unwrap();
-        let result = run(&self.db, command);
+        let result = work(&self.db);
         if self.db.is_autocommit() {
             return Err(Rejected::RolledBack);
         }

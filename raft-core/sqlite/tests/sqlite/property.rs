@@ -1,6 +1,6 @@
 //! Random schemas, migrations and commands give the replies and rows of plain SQLite, however a
 //! member came by them. Each fourth seed also draws clocks and random values, and is compared with
-//! a member that takes one step at a time.
+//! a member that takes one step at a time. `database.rs` sends such statements to a cluster.
 //!
 //! | variable | meaning |
 //! |---|---|
@@ -9,6 +9,7 @@
 //! | `RAFT_TEST_OLD_MIGRATIONS` | if set, all migrations are of the kind of 0.1.4 |
 
 mod author;
+mod database;
 
 use std::panic::catch_unwind;
 use std::path::Path;
@@ -163,7 +164,7 @@ fn first_seed() -> u64 {
 }
 
 /// Checks all seeds on two threads, also after a failure. Returns the outcomes of all histories.
-fn check_seeds(usual_count: u64) -> Vec<Outcome> {
+fn check_seeds(usual_count: u64, check: fn(u64) -> Vec<Outcome>) -> Vec<Outcome> {
     let first = first_seed();
     let count = setting("RAFT_TEST_SEEDS").unwrap_or(usual_count);
     let began = Instant::now();
@@ -195,17 +196,28 @@ fn check_seeds(usual_count: u64) -> Vec<Outcome> {
 
 #[test]
 fn members_equal_plain_sqlite_across_batches_restarts_restores_and_maintenance() {
-    check_seeds(8);
+    check_seeds(8, check);
 }
 
 #[test]
 #[ignore = "takes minutes: .ci/run sqlite"]
 fn members_equal_plain_sqlite_for_many_seeds() {
-    let all = check_seeds(300);
+    let all = check_seeds(300, check);
     let codes = [LOCKED_VTAB, ffi::SQLITE_BUSY, ffi::SQLITE_CONSTRAINT_FOREIGNKEY];
     for reason in codes.map(Rejected::Sqlite).into_iter().chain([Rejected::RolledBack]) {
         assert!(all.contains(&Err(reason)), "no step has given {reason:?}");
     }
+}
+
+#[test]
+fn the_members_of_a_database_equal_plain_sqlite_across_absences_and_a_rollout() {
+    check_seeds(2, database::check);
+}
+
+#[test]
+#[ignore = "takes minutes: .ci/run sqlite"]
+fn the_members_of_a_database_equal_plain_sqlite_for_many_seeds() {
+    check_seeds(60, database::check);
 }
 
 #[test]

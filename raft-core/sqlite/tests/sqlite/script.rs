@@ -132,6 +132,13 @@ fn for_each_row(
 
 /// Returns the rows as `1|a,2|b`.
 pub(crate) fn query(db: &Connection, sql: &str) -> rusqlite::Result<String> {
+    let mut statement = db.prepare_cached(sql)?;
+    let rows = statement
+        .query_map([], |row| Ok(show_row((0..).map_while(|nth: usize| row.get_ref(nth).ok()))))?;
+    Ok(rows.collect::<Result<Vec<_>, _>>()?.join(","))
+}
+
+pub(crate) fn show_row<'a>(values: impl Iterator<Item = ValueRef<'a>>) -> String {
     let show = |value: ValueRef| match value {
         ValueRef::Null => "NULL".to_owned(),
         ValueRef::Integer(number) => number.to_string(),
@@ -139,11 +146,7 @@ pub(crate) fn query(db: &Connection, sql: &str) -> rusqlite::Result<String> {
         ValueRef::Text(bytes) => bytes.escape_ascii().to_string(),
         ValueRef::Blob(bytes) => format!("x{}", hex::encode(bytes)),
     };
-    let mut statement = db.prepare_cached(sql)?;
-    let rows = statement.query_map([], |row| {
-        Ok(Vec::from_iter((0..).map_while(|nth: usize| row.get_ref(nth).ok()).map(show)).join("|"))
-    })?;
-    Ok(rows.collect::<Result<Vec<_>, _>>()?.join(","))
+    Vec::from_iter(values.map(show)).join("|")
 }
 
 pub(crate) fn sql(text: &str) -> Step {

@@ -30,6 +30,14 @@ const GUARDED_VALUES: [&str; 8] = [
     "changes()",
 ];
 
+/// One statement of a transaction of a `Database`.
+#[derive(Debug)]
+pub(super) struct Call {
+    pub(super) sql: String,
+    /// Only a write has one.
+    pub(super) expected_rows: Option<u64>,
+}
+
 /// Writes a history. It does not know which commands succeed, so many of them are rejected.
 pub(super) struct Author {
     pub(super) random: Random,
@@ -62,6 +70,26 @@ impl Author {
         Step::Seeded([self.random.below(256) as u8; 32], command)
     }
 
+    /// Returns the statements of a transaction. A `Database` takes no loops and no savepoints.
+    pub(super) fn transaction(&mut self) -> Vec<Call> {
+        let count = 1 + self.random.below(2) * self.random.below(3);
+        (0..count).flat_map(|_| self.calls()).collect()
+    }
+
+    fn calls(&mut self) -> Vec<Call> {
+        let (sql, expected_rows) = match self.random.below(8) {
+            0 => (self.read(), None),
+            1 => (self.write(), Some(self.random.below(2))),
+            2 => {
+                let table = self.name();
+                let a = self.value();
+                (format!("INSERT INTO {table} (a) VALUES ({a}) RETURNING id, a, b"), None)
+            }
+            _ => (self.write(), None),
+        };
+        sql.split("; ").map(|sql| Call { sql: sql.into(), expected_rows }).collect()
+    }
+
     fn pick<'a>(&mut self, all: &[&'a str]) -> &'a str {
         all[self.random.below(all.len() as u64) as usize]
     }
@@ -83,7 +111,7 @@ impl Author {
         }
     }
 
-    fn schema(&mut self) -> String {
+    pub(super) fn schema(&mut self) -> String {
         let words = self.pick(&["fts5(t)", "fts5(t)", "fts5(t, content = '')", "fts4(t)"]);
         let terms = if self.is_old || words == "fts4(t)" {
             "VIEW terms AS SELECT 'word' AS term"
@@ -149,7 +177,7 @@ impl Author {
     }
 
     /// Returns a migration in one of the forms that people and their tools write.
-    fn script(&mut self) -> String {
+    pub(super) fn script(&mut self) -> String {
         let is_rebuild = self.random.below(4) == 0;
         let change = if is_rebuild { self.rebuild() } else { self.change() };
         let change = match self.random.below(6) {
