@@ -85,6 +85,10 @@ pub enum Error {
         /// Number of the rows that it has changed, or has returned if it is a query.
         rows: u64,
     },
+    /// A write of a [`Database`](crate::Database) **has been applied**, but has not returned the
+    /// row that was asked for, or that row does not fit its type.
+    #[error("the write was applied, but its row cannot be read: {0}")]
+    UnreadableRow(rusqlite::Error),
     /// A migration that the call needs was not applied in time. The call had no effect.
     #[error("{0}")]
     NotMigrated(String),
@@ -122,7 +126,11 @@ impl Error {
     /// repeat such a write safely, give it a key.
     #[must_use]
     pub fn may_have_happened(&self) -> bool {
-        matches!(self, Error::Command(error) if error.may_have_happened())
+        match self {
+            Error::Command(error) => error.may_have_happened(),
+            Error::UnreadableRow(_) => true,
+            _ => false,
+        }
     }
 
     /// Adds the name of the file.

@@ -58,14 +58,20 @@ impl Database {
         self.write(sql(text, parameters), |outcome| Ok(outcome.changed()))
     }
 
-    /// Runs one statement, and returns the first row of its `RETURNING`. Without a row, it fails
-    /// with rusqlite's `QueryReturnedNoRows`. The write stands even if that row does not fit `T`.
+    /// Runs one statement, and returns the first row of its `RETURNING`. If the statement has
+    /// found no row, it fails with rusqlite's `QueryReturnedNoRows`. If its row does not fit `T`,
+    /// the write stands, and the error is [`Error::UnreadableRow`].
     pub fn write_row<T: FromRow<Shape> + 'static, Shape: 'static>(
         &self,
         text: &str,
         parameters: impl Params,
     ) -> Write<'_, T> {
-        self.write(sql(text, parameters), Outcome::row)
+        self.write(sql(text, parameters), |outcome| {
+            if outcome.changed() == 0 && outcome.rows.is_empty() {
+                return Err(Error::Sqlite(rusqlite::Error::QueryReturnedNoRows));
+            }
+            outcome.row::<T, Shape>()
+        })
     }
 
     /// Works like [`write_row`](Database::write_row), but returns any number of rows.

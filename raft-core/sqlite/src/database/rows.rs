@@ -10,7 +10,7 @@ use crate::error::Error;
 #[derive(Clone, Debug)]
 pub struct Outcome {
     changed: u64,
-    rows: Vec<Row>,
+    pub(crate) rows: Vec<Row>,
 }
 
 /// A row that a write has returned.
@@ -35,10 +35,11 @@ impl Outcome {
         self.changed as usize
     }
 
-    /// Returns the first row of a query or a `RETURNING`. Fails with rusqlite's
-    /// `QueryReturnedNoRows` if there is none.
+    /// Returns the first row of a query or a `RETURNING`. Fails with [`Error::UnreadableRow`] if
+    /// there is none.
     pub fn row<T: FromRow<Shape>, Shape>(&self) -> Result<T, Error> {
-        T::from_row(self.rows.first().ok_or(rusqlite::Error::QueryReturnedNoRows)?)
+        let first = self.rows.first().ok_or(rusqlite::Error::QueryReturnedNoRows);
+        T::from_row(first.map_err(Error::UnreadableRow)?)
     }
 
     /// Returns all its rows.
@@ -48,12 +49,14 @@ impl Outcome {
 }
 
 impl Row {
-    /// Converts the value of a column, counted from 0.
+    /// Converts the value of a column, counted from 0. Fails with [`Error::UnreadableRow`].
     pub fn get<T: FromSql>(&self, column: usize) -> Result<T, Error> {
-        let value = self.0.get(column).ok_or(rusqlite::Error::InvalidColumnIndex(column))?.as_ref();
-        T::column_result(value).map_err(|error| {
-            rusqlite::Error::FromSqlConversionFailure(column, value.data_type(), error.into())
-                .into()
+        let value = self.0.get(column).ok_or(rusqlite::Error::InvalidColumnIndex(column));
+        let value = value.map_err(Error::UnreadableRow)?.as_ref();
+        T::column_result(value).map_err(|why| {
+            let kind = value.data_type();
+            let error = rusqlite::Error::FromSqlConversionFailure(column, kind, why.into());
+            Error::UnreadableRow(error)
         })
     }
 

@@ -68,6 +68,20 @@ async fn a_mistaken_call_is_explained_and_never_proposed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_write_whose_row_cannot_be_read_says_that_it_has_happened() {
+    let db = FIRST.temporary().await.unwrap();
+    let wrong_type: Result<String, _> = db.write_row(OPEN, ["ada"]).await;
+    let no_returning: Result<i64, _> = db.write_row(CREDIT, (1, 5)).await;
+    for error in [wrong_type.unwrap_err(), no_returning.unwrap_err()] {
+        assert!(matches!(error, Error::UnreadableRow(_)) && error.may_have_happened(), "{error}");
+    }
+    assert_eq!(ask(&db, "SELECT balance FROM accounts").await, "15");
+
+    let nothing: Result<i64, _> = db.write_row("DELETE FROM tags RETURNING name", ()).await;
+    assert!(matches!(nothing, Err(Error::Sqlite(rusqlite::Error::QueryReturnedNoRows))));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_is_all_or_nothing() {
     let db = FIRST.temporary().await.unwrap();
     let entry = "INSERT INTO entries (account) VALUES (?)";
