@@ -71,7 +71,12 @@ fn is_trigger(sql: &str) -> bool {
 /// Splits a statement into lower-case tokens, without comments. Names lose their quotes, and
 /// strings keep them.
 pub(crate) fn words(sql: &str) -> impl Iterator<Item = String> {
-    spans(sql).map(|span| sql[span].trim_matches(['"', '`', '[', ']']).to_ascii_lowercase())
+    unquoted(sql).map(str::to_ascii_lowercase)
+}
+
+/// Works like [`words`], but keeps the case, and so copies nothing.
+pub(crate) fn unquoted(sql: &str) -> impl Iterator<Item = &str> {
+    spans(sql).map(|span| sql[span].trim_matches(['"', '`', '[', ']']))
 }
 
 /// Returns the parameters in the order in which they occur, such as `?`, `?2` and `:name`.

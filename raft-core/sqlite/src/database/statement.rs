@@ -6,6 +6,7 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Params, Result, ToSql, ffi};
 
 use crate::database::machine::{Call, Parameter};
+use crate::database::value::Value;
 use crate::error::failure;
 use crate::machine::{Seed, new_seed};
 use crate::syntax;
@@ -13,12 +14,28 @@ use crate::syntax;
 /// The first words of the statements that read and change rows.
 const VERBS: [&str; 7] = ["select", "insert", "update", "delete", "replace", "with", "values"];
 
+/// Tables whose rows, or their order, depend on a member's history.
+const LOCAL_TABLES: [&str; 5] = [
+    "sqlite_master",
+    "sqlite_schema",
+    "sqlite_temp_master",
+    "sqlite_temp_schema",
+    "pragma_data_version",
+];
+
+/// Functions whose parameter is a pointer. It would travel as NULL, which stands for no rows.
+const ARRAYS: [&str; 2] = ["rarray", "carray"];
+
+/// Number of different lists of parameters for which a thread keeps a prepared statement.
+const LISTS_KEPT: usize = 128;
+
 /// Begins the blob that [`returned`] makes. No caller's value can imitate it.
 static MARK: LazyLock<Seed> = LazyLock::new(new_seed);
 
 thread_local! {
     /// rusqlite gives up its parameters only to a statement.
-    static BINDER: Result<Connection> = Connection::open_in_memory();
+    static BINDER: Result<Connection> = Connection::open_in_memory()
+        .inspect(|db| db.set_prepared_statement_cache_capacity(LISTS_KEPT));
 }
 
 /// One statement of a [transaction](crate::Database::transaction), from [`sql`].
@@ -56,21 +73,38 @@ pub fn returned(statement: u32, column: u32) -> impl ToSql + Clone + Send + Sync
 fn only_statement(text: &str) -> Result<&str> {
     let mut all = syntax::statements(text);
     let why = match (all.next(), all.next()) {
-        (Some(only), None) => {
-            let verb = syntax::words(only.sql).next().unwrap_or_default();
-            if VERBS.contains(&verb.as_str()) {
-                return Ok(only.sql);
-            }
-            format!(
-                "a write cannot begin with {}; change the schema in a migration, and give several \
-                 statements to `transaction`",
-                verb.to_ascii_uppercase()
-            )
-        }
+        (Some(only), None) => match objection(only.sql) {
+            Some(why) => why,
+            None => return Ok(only.sql),
+        },
         (Some(_), Some(_)) => "this text has several statements; give them to `transaction`".into(),
         (None, _) => "this text has no statement".into(),
     };
     Err(failure(ffi::SQLITE_MISUSE, why))
+}
+
+/// Returns why a statement cannot be sent to the members.
+fn objection(sql: &str) -> Option<String> {
+    let is_in = |list: &[&str], word: &str| list.iter().any(|it| it.eq_ignore_ascii_case(word));
+    let mut words = syntax::unquoted(sql);
+    let first = words.next().unwrap_or_default();
+    if !is_in(&VERBS, first) {
+        return Some(format!(
+            "a write cannot begin with {}; change the schema in a migration, and give several \
+             statements to `transaction`",
+            first.to_ascii_uppercase()
+        ));
+    }
+
+    words.find_map(|word| {
+        if is_in(&LOCAL_TABLES, word) {
+            Some(format!("{word} differs between the members, so only a read can use it"))
+        } else if is_in(&ARRAYS, word) {
+            Some(format!("the array of {word} cannot be replicated; pass JSON to json_each"))
+        } else {
+            None
+        }
+    })
 }
 
 /// Returns the values in the order of SQLite's indexes. They are selected by a statement that has
@@ -84,13 +118,32 @@ fn bind(sql: &str, parameters: impl Params) -> Result<Vec<Parameter>> {
             return Ok(Vec::new());
         }
 
-        let marks = marks.join("), (");
-        let count = binder.prepare_cached(&format!("VALUES ({marks})"))?.parameter_count();
-        let indexes = Vec::from_iter((1..=count).map(|index| format!("?{index}"))).join("), (");
-        let select = format!("WITH marks AS (VALUES ({marks})) VALUES ({indexes})");
-        let mut select = binder.prepare_cached(&select)?;
-        select.query_map(parameters, |row| row.get_ref(0).map(parameter))?.collect()
+        let mut select = binder.prepare_cached(&format!("VALUES ({})", marks.join("), (")))?;
+        let indexes = indexes(&select, &marks)?;
+        let mut values = vec![Parameter::Value(Value::Null); select.parameter_count()];
+        let selected = select.query_map(parameters, |row| row.get_ref(0).map(parameter))?;
+        for (index, value) in indexes.into_iter().zip(selected) {
+            values[index - 1] = value?;
+        }
+        Ok(values)
     })
+}
+
+/// Returns SQLite's index of each of a statement's parameters, counted from 1.
+fn indexes(statement: &rusqlite::Statement<'_>, marks: &[&str]) -> Result<Vec<usize>> {
+    let mut indexes = Vec::with_capacity(marks.len());
+    let mut highest = 0_usize;
+    for &mark in marks {
+        let index = match mark.strip_prefix('?') {
+            Some("") => Some(highest + 1),
+            Some(digits) => digits.parse().ok(),
+            None => statement.parameter_index(mark)?,
+        };
+        let index = index.ok_or_else(|| rusqlite::Error::InvalidParameterName(mark.into()))?;
+        highest = highest.max(index);
+        indexes.push(index);
+    }
+    Ok(indexes)
 }
 
 fn parameter(value: ValueRef<'_>) -> Parameter {

@@ -2,7 +2,7 @@
 
 use raft_core::error::{CommandError, ProposeError};
 use raft_core_sqlite::{Database, Error, Rejected, Row, Service, returned, sql};
-use rusqlite::{ffi, named_params, params};
+use rusqlite::{ffi, named_params, params, params_from_iter};
 use telegraph_test_support::until;
 
 use crate::club::{BRIEF, Site};
@@ -46,6 +46,14 @@ async fn parameters_are_those_of_rusqlite_and_rows_are_typed() {
     let numbered: Vec<Option<i64>> = numbered.await.unwrap();
     assert_eq!(numbered, [None, Some(4), Some(1)]);
 
+    let mixed = db.write_rows("VALUES (:a), (?), (?1), (:a), ($1), (?)", (1, 2, 3, 4));
+    let mixed: Vec<i64> = mixed.await.unwrap();
+    assert_eq!(mixed, [1, 2, 1, 1, 3, 4]);
+
+    let many = format!("VALUES (?){}", ", (?)".repeat(4999));
+    let many: Vec<i64> = db.write_rows(&many, params_from_iter(0..5000_i64)).await.unwrap();
+    assert_eq!(many, Vec::from_iter(0..5000_i64));
+
     let defaults = "INSERT INTO entries (account) VALUES (1) RETURNING token, at";
     let row: Row = db.write_row(defaults, ()).await.unwrap();
     assert_eq!(row.get::<Vec<u8>>(0).unwrap().len(), 8);
@@ -64,6 +72,9 @@ async fn a_mistaken_call_is_explained_and_never_proposed() {
     assert_fails(db.execute("DROP TABLE tags", ()).await, "in a migration");
     assert_fails(db.execute("RELEASE statements", ()).await, "cannot begin with RELEASE");
     assert_fails(db.execute("-- nothing", ()).await, "no statement");
+    assert_fails(db.execute("SELECT rootpage FROM SQLITE_MASTER", ()).await, "only a read");
+    let others = "DELETE FROM tags WHERE name NOT IN rarray(?)";
+    assert_fails(db.execute(others, [None::<i64>]).await, "json_each");
     assert_eq!(db.node().applied(), before);
 }
 
