@@ -1,11 +1,10 @@
 //! The ready-made machine, whose command is a list of statements with their parameters.
 
 use raft_core::Context;
-use rusqlite::limits::Limit;
 use rusqlite::{Connection, Result, Transaction, ffi};
 use serde::{Deserialize, Serialize};
 
-use crate::bindings::{extended_code, parameter};
+use crate::bindings::{extended_code, parameter, replace_length_limit};
 use crate::database::value::Value;
 use crate::error::failure;
 use crate::machine::SqliteMachine;
@@ -14,8 +13,8 @@ use crate::{limits, syntax};
 /// Size of all the rows that one command may return. Each member stores its replies.
 const RETURNED_BYTES_MAX: u64 = 1 << 20;
 
-/// SQLite's default limit of a value, which migrations keep.
-const VALUE_BYTES_DEFAULT: i32 = 1_000_000_000;
+/// Size that a returned value counts for at least, because even an empty one takes memory.
+const VALUE_BYTES_MIN: u64 = 8;
 
 pub(crate) struct Statements;
 
@@ -70,10 +69,12 @@ impl SqliteMachine for Statements {
 
     fn apply(db: &Transaction<'_>, command: Command, _: &Context) -> Result<Reply> {
         let Command::Transaction(calls) = command;
-        // Only some versions of rusqlite return a result.
-        let _ = db.set_limit(Limit::SQLITE_LIMIT_LENGTH, limits::BYTES_MAX as i32);
+
+        // Migrations keep the connection's own limit, and `connect` may have set a lower one.
+        let own_limit = replace_length_limit(db, limits::BYTES_MAX as i32)?;
+        replace_length_limit(db, own_limit.min(limits::BYTES_MAX as i32))?;
         let reply = transact(db, &calls);
-        let _ = db.set_limit(Limit::SQLITE_LIMIT_LENGTH, VALUE_BYTES_DEFAULT);
+        replace_length_limit(db, own_limit)?;
         reply
     }
 
@@ -128,8 +129,15 @@ fn run(db: &Connection, call: &Call, earlier: &[Effect], room: &mut u64) -> Resu
         let given = call.parameters.len();
         return Err(rusqlite::Error::InvalidParameterCount(given, statement.parameter_count()));
     }
+    // SQLite copies a returned value for each parameter that stands for it.
+    let mut bound_bytes = 0;
     for (index, given) in (1_usize..).zip(&call.parameters) {
-        statement.raw_bind_parameter(index, parameter(given.value(earlier)?.as_ref()))?;
+        let value = given.value(earlier)?.as_ref();
+        bound_bytes += limits::size(value);
+        if bound_bytes > limits::BYTES_MAX {
+            return Err(failure(ffi::SQLITE_TOOBIG, "a statement's parameters may have 256 MiB"));
+        }
+        statement.raw_bind_parameter(index, parameter(value))?;
     }
 
     let columns = statement.column_count();
@@ -138,7 +146,8 @@ fn run(db: &Connection, call: &Call, earlier: &[Effect], room: &mut u64) -> Resu
     while let Some(row) = query.next()? {
         let mut values = Vec::with_capacity(columns);
         for value in (0..).map_while(|column: usize| row.get_ref(column).ok()) {
-            *room = room.checked_sub(limits::size(value).max(1)).ok_or_else(|| {
+            let bytes = limits::size(value).max(VALUE_BYTES_MIN);
+            *room = room.checked_sub(bytes).ok_or_else(|| {
                 failure(ffi::SQLITE_TOOBIG, "a write may return 1 MiB; read the rows afterwards")
             })?;
             values.push(value.into());

@@ -2,8 +2,9 @@
 
 use raft_core::error::{CommandError, ProposeError};
 use raft_core_sqlite::{Database, Error, Rejected, Row, Service, returned, sql};
+use rusqlite::limits::Limit;
 use rusqlite::{ffi, named_params, params, params_from_iter};
-use telegraph_test_support::until;
+use telegraph_test_support::{PATIENCE, until};
 
 use crate::club::{BRIEF, Site};
 use crate::script::{assert_fails, query};
@@ -141,7 +142,13 @@ async fn a_statement_beyond_the_limits_is_rejected_and_the_next_one_runs() {
     assert_fails(refused, "recursive");
 
     let large = "INSERT INTO entries (token) VALUES (zeroblob(140000000))";
+    let empty_texts = "WITH d AS (VALUES (0), (1), (2), (3), (4), (5), (6), (7))
+        SELECT '' FROM d a, d b, d c, d e, d f, d g, (VALUES (0), (1))";
+    let copies = format!("VALUES (?){}", ", (?)".repeat(299));
+    let copies = sql(&copies, params_from_iter(vec![returned(0, 0); 300]));
     let too_much = [
+        (vec![sql(empty_texts, ())], "may return 1 MiB"),
+        (vec![sql("SELECT zeroblob(1000000)", ()), copies], "parameters may have"),
         (vec![sql("SELECT length(zeroblob(300000000))", ())], "too big"),
         (vec![sql("SELECT zeroblob(2000000)", ())], "may return 1 MiB"),
         (vec![sql(large, ()), sql(large, ())], "256 MiB"),
@@ -153,6 +160,37 @@ async fn a_statement_beyond_the_limits_is_rejected_and_the_next_one_runs() {
     }
     assert_eq!(db.execute("INSERT INTO tags VALUES (1)", ()).await.unwrap(), 1);
     assert_eq!(ask(&db, "SELECT count(*) FROM entries").await, "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lower_limit_of_the_service_holds_for_every_write() {
+    let service = FIRST.connect(|db| {
+        let _ = db.set_limit(Limit::SQLITE_LIMIT_LENGTH, 100_000);
+        Ok(())
+    });
+    let db = service.temporary().await.unwrap();
+    for _ in 0..2 {
+        assert_fails(db.execute("SELECT length(zeroblob(100001))", ()).await, "too big");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "changes a million rows three times: .ci/run sqlite"]
+async fn a_write_may_change_a_million_rows_including_its_cascades() {
+    const FAMILY: &str = "
+        CREATE TABLE parents (id INTEGER PRIMARY KEY);
+        CREATE TABLE children (parent REFERENCES parents ON DELETE CASCADE);
+        INSERT INTO parents VALUES (1)";
+    let million = "WITH d AS (VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9))
+        INSERT INTO children SELECT 1 FROM d a, d b, d c, d e, d f, d g";
+    let db = Service::new("family", &[FAMILY]).temporary().await.unwrap().with_timeout(PATIENCE);
+    assert_eq!(db.execute(million, ()).await.unwrap(), 1_000_000);
+
+    let error = db.execute("DELETE FROM parents", ()).await.unwrap_err();
+    assert_eq!(error.sqlite_code(), Some(ffi::SQLITE_TOOBIG), "{error}");
+    assert!(error.to_string().contains("may change 1000000 rows"), "{error}");
+    assert_eq!(db.execute("DELETE FROM children", ()).await.unwrap(), 1_000_000);
+    assert_eq!(db.execute("DELETE FROM parents", ()).await.unwrap(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
