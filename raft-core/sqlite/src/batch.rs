@@ -65,8 +65,11 @@ impl Batch<'_> {
         }
 
         let author = self.guards.commands;
+        // A command that carries its SQL runs on any schema, and is told which one that is.
+        let version = if author == Author::Statements { self.migrated.number } else { at.version };
+        let context = Context::new(at.position, at.time_unix_ms, version);
         let outcome = self.undoable(author, at, seed, |it| {
-            let reply = it.guards.around(author, || M::apply(&it.db, command, at))?;
+            let reply = it.guards.around(author, || M::apply(&it.db, command, &context))?;
             it.check_command().map(|()| reply)
         })?;
         self.guards.end_command(&self.db)?;

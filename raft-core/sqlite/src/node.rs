@@ -149,17 +149,21 @@ impl<M: SqliteMachine> SqliteNode<M> {
         self.progress.borrow().state.migrated.number
     }
 
-    /// Returns whether this build has migrations that the database has not had.
-    pub(crate) fn is_migrating(&self) -> bool {
-        self.migrations() < self.version
+    /// Returns the number of the last migration of this build.
+    pub(crate) fn version(&self) -> u32 {
+        self.version
     }
 
     pub(crate) async fn wait_for_tables(&self, timeout: Duration) -> Result<(), Error> {
         self.wait_for_schema(timeout, |it| self.has_tables(it)).await
     }
 
-    pub(crate) async fn wait_for_all_migrations(&self, timeout: Duration) -> Result<(), Error> {
-        self.wait_for_schema(timeout, |it| it.state.migrated.number >= self.version).await
+    pub(crate) async fn wait_for_number(
+        &self,
+        number: u32,
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        self.wait_for_schema(timeout, |it| it.state.migrated.number >= number).await
     }
 
     fn has_tables(&self, progress: &Progress) -> bool {
@@ -185,7 +189,7 @@ impl<M: SqliteMachine> SqliteNode<M> {
         timeout: Duration,
     ) -> Result<Duration, Error> {
         let (began, needed) = (Instant::now(), Store::<M>::version_of(input));
-        self.wait_for_schema(timeout, |it| it.state.migrated.number >= needed).await?;
+        self.wait_for_number(needed, timeout).await?;
         Ok(timeout.saturating_sub(began.elapsed()))
     }
 

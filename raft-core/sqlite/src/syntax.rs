@@ -79,6 +79,18 @@ pub(crate) fn unquoted(sql: &str) -> impl Iterator<Item = &str> {
     spans(sql).map(|span| sql[span].trim_matches(['"', '`', '[', ']']))
 }
 
+/// Puts the chosen ones of the names in double quotes into backquotes, which never make a string.
+pub(crate) fn in_backquotes(sql: &str, is_chosen: impl Fn(&str) -> bool) -> String {
+    let mut changed = sql.to_owned();
+    for span in spans(sql) {
+        let name = sql[span.clone()].strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+        if let Some(name) = name.filter(|name| is_chosen(name)) {
+            changed.replace_range(span, &format!("`{name}`"));
+        }
+    }
+    changed
+}
+
 /// Returns the parameters in the order in which they occur, such as `?`, `?2` and `:name`.
 pub(crate) fn parameters(sql: &str) -> impl Iterator<Item = &str> {
     let mut spans = spans(sql).peekable();

@@ -5,18 +5,20 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core::command::{IdempotencyKey, TypedSession};
-use raft_core::{Answer, Node, Position, ReadLevel};
-use rusqlite::config::DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER as TRIGGERS;
+use raft_core::command::{IdempotencyKey, KeyedRequest, TypedSession, codec};
+use raft_core::error::{CommandError, ProposeError};
+use raft_core::{Answer, Node, ReadLevel};
 use rusqlite::{Connection, Params};
 use tempfile::TempDir;
 use tokio::sync::OnceCell;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
-use crate::database::machine::{Call, Command, Reply, Statements};
+use crate::database::compiler::{Compiler, Verdict};
+use crate::database::machine::{Call, Command, Compiled, Reply, Statements};
 use crate::database::rows::{FromRow, Outcome};
 use crate::database::statement::{Statement, sql};
 use crate::error::Error;
+use crate::file::File;
 use crate::machine::Input;
 use crate::node::SqliteNode;
 use crate::store::Store;
@@ -41,6 +43,7 @@ pub struct Database {
 
 struct Member {
     node: SqliteNode<Statements>,
+    compiler: Compiler,
     /// The first write opens it.
     session: OnceCell<TypedSession<Store<Statements>>>,
     /// The directory of a temporary database.
@@ -48,8 +51,13 @@ struct Member {
 }
 
 impl Database {
-    pub(crate) fn new(node: SqliteNode<Statements>, scratch: Option<TempDir>) -> Database {
-        let member = Member { node, session: OnceCell::new(), _scratch: scratch };
+    pub(crate) fn new(
+        node: SqliteNode<Statements>,
+        file: File,
+        scratch: Option<TempDir>,
+    ) -> Database {
+        let compiler = Compiler::new(file);
+        let member = Member { node, compiler, session: OnceCell::new(), _scratch: scratch };
         Database { member: Arc::new(member), key: None, timeout: TIMEOUT }
     }
 
@@ -112,7 +120,8 @@ impl Database {
 
     /// Returns a handle for one write that a caller may repeat, at any member and after any error.
     /// The write is applied once for this [key](raft_core::guide::guarantees#idempotency-keys), and
-    /// returns its first outcome again. Other statements or values under that key are refused.
+    /// returns its first outcome again. Other statements or values under that key are refused, so
+    /// let SQL make fresh ids and times.
     #[must_use]
     pub fn with_key(&self, key: impl Into<IdempotencyKey>) -> Database {
         Database { key: Some(key.into()), ..self.clone() }
@@ -155,49 +164,59 @@ impl Database {
     async fn commit(&self, calls: Vec<Call>) -> Result<Vec<Outcome>, Error> {
         let began = Instant::now();
         let left = || self.timeout.saturating_sub(began.elapsed());
-        let Member { node, session, .. } = &*self.member;
+        let Member { node, compiler, session, .. } = &*self.member;
         node.wait_for_tables(left()).await?;
-        if node.is_migrating() && !self.fits_schema(&calls).await? {
-            node.wait_for_all_migrations(left()).await?;
-        }
 
-        let input = Input::seeded(Command::Transaction(calls));
-        let Answer { position, value } = match self.key {
-            Some(key) => node.propose_once(key, &input, left()).await?,
+        let mut migrations = node.migrations();
+        if !compiler.knows(&calls, migrations) {
+            migrations = Box::pin(self.member.compile(&calls, left())).await?;
+        }
+        let compiled = Compiled { migrations, sqlite: rusqlite::version_number() };
+
+        // A retry may be compiled on another schema, so only the statements count for its key.
+        let request =
+            self.key.map(|key| codec::encode(&calls).map(|it| KeyedRequest::new(key, it)));
+        let input = Input::seeded(Command::Transaction { calls, compiled });
+        let reply = match request.transpose().map_err(CommandError::from)? {
+            Some(request) => Box::pin(node.propose_request(request, input, left())).await?.value,
             None => {
                 let session = session.get_or_try_init(|| node.open_session(left())).await?;
-                session.propose(&input, left()).await?
+                let Answer { position, value } = session.propose(&input, left()).await?;
+                node.explained(position, value).await?
             }
         };
-        match node.explained(position, value).await? {
+        match reply {
             Reply::Committed(effects) => Ok(effects.into_iter().map(Outcome::new).collect()),
             Reply::UnexpectedRows { statement, rows } => {
                 Err(Error::UnexpectedRows { statement: statement as usize, rows })
             }
         }
     }
-
-    /// Returns whether the statements compile on this member's present schema. During a rollout,
-    /// those that do not may need the migration that is to come.
-    async fn fits_schema(&self, calls: &[Call]) -> Result<bool, Error> {
-        let texts = Vec::from_iter(calls.iter().map(|call| call.sql.clone()));
-        let compile = move |db: &Connection| {
-            // Only the writer can compile the triggers that guard each table.
-            db.set_db_config(TRIGGERS, false)?;
-            let is_unknown = |text: &String| db.prepare(text).is_err_and(|it| names_unknown(&it));
-            let fits = !texts.iter().any(is_unknown);
-            db.set_db_config(TRIGGERS, true).map(|_| fits)
-        };
-        Ok(self.read_at(ReadLevel::AtLeast(Position::default()), compile).await?.value)
-    }
 }
 
-/// Returns whether a statement names a table, column, index or key that does not exist.
-fn names_unknown(error: &rusqlite::Error) -> bool {
-    let text = error.to_string();
-    ["no such ", "has no column", "values were supplied", "ON CONFLICT clause"]
-        .iter()
-        .any(|words| text.contains(words))
+impl Member {
+    /// Returns the number of the migration after which the statements have compiled. During a
+    /// rollout, those that do not may need one that is to come, and so wait for it.
+    async fn compile(&self, calls: &[Call], patience: Duration) -> Result<u32, Error> {
+        let began = Instant::now();
+        let left = || patience.saturating_sub(began.elapsed());
+        loop {
+            let Ok(verdict) = timeout(left(), self.compiler.compile(calls)).await else {
+                return Err(Error::Command(ProposeError::Overloaded.into()));
+            };
+            let Verdict { migrations, error } = verdict?;
+            let Some(error) = error else { return Ok(migrations) };
+            if migrations >= self.node.version() {
+                return Err(error.into());
+            }
+
+            if let Err(why) = self.node.wait_for_number(migrations + 1, left()).await {
+                let text =
+                    format!("the write does not fit the present schema ({error}), and {why}");
+                return Err(Error::NotMigrated(text));
+            }
+        }
+    }
 }
 
 impl AsRef<Node> for Database {

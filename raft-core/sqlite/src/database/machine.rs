@@ -1,7 +1,7 @@
 //! The ready-made machine, whose command is a list of statements with their parameters.
 
 use raft_core::Context;
-use rusqlite::{Connection, Result, Transaction, ffi};
+use rusqlite::{CachedStatement, Connection, Result, Transaction, ffi};
 use serde::{Deserialize, Serialize};
 
 use crate::bindings::{extended_code, parameter, replace_length_limit};
@@ -16,12 +16,25 @@ const RETURNED_BYTES_MAX: u64 = 1 << 20;
 /// Size that a returned value counts for at least, because even an empty one takes memory.
 const VALUE_BYTES_MIN: u64 = 8;
 
+/// Beginnings of the errors of a statement that needs more than `connect` has added.
+const NOT_CONNECTED: [&str; 3] =
+    ["no such function", "no such collation sequence", "wrong number of arguments to function"];
+
 pub(crate) struct Statements;
 
 // Logs and backups contain the layout of these types, so only append variants.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Command {
-    Transaction(Vec<Call>),
+    Transaction { calls: Vec<Call>, compiled: Compiled },
+}
+
+/// The circumstances in which the proposer has compiled all statements of a command.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Compiled {
+    /// Number of the last migration that its schema had had.
+    pub(crate) migrations: u32,
+    /// The version of its SQLite, such as 3046000.
+    pub(crate) sqlite: i32,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -67,13 +80,15 @@ impl SqliteMachine for Statements {
     /// A `Service` has them.
     const MIGRATIONS: &[&str] = &[];
 
-    fn apply(db: &Transaction<'_>, command: Command, _: &Context) -> Result<Reply> {
-        let Command::Transaction(calls) = command;
+    fn apply(db: &Transaction<'_>, command: Command, context: &Context) -> Result<Reply> {
+        let Command::Transaction { calls, compiled } = command;
+        // After a later migration, the schema itself may be why a statement does not compile.
+        let compiled = (compiled.migrations == context.version).then_some(compiled);
 
         // Migrations keep the connection's own limit, and `connect` may have set a lower one.
         let own_limit = replace_length_limit(db, limits::BYTES_MAX as i32)?;
         replace_length_limit(db, own_limit.min(limits::BYTES_MAX as i32))?;
-        let reply = transact(db, &calls);
+        let reply = transact(db, &calls, compiled);
         replace_length_limit(db, own_limit)?;
         reply
     }
@@ -83,12 +98,12 @@ impl SqliteMachine for Statements {
         1
     }
 
-    fn frees_space(Command::Transaction(calls): &Command) -> bool {
+    fn frees_space(Command::Transaction { calls, .. }: &Command) -> bool {
         calls.iter().all(|call| syntax::words(&call.sql).next().as_deref() == Some("delete"))
     }
 }
 
-fn transact(db: &Connection, calls: &[Call]) -> Result<Reply> {
+fn transact(db: &Connection, calls: &[Call], compiled: Option<Compiled>) -> Result<Reply> {
     // An error undoes the command by itself, but could not say which statement was disappointed.
     if calls.iter().any(Call::is_conditional) {
         db.prepare_cached("SAVEPOINT statements")?.execute([])?;
@@ -100,19 +115,15 @@ fn transact(db: &Connection, calls: &[Call]) -> Result<Reply> {
 
     let mut effects: Vec<Effect> = Vec::with_capacity(calls.len());
     let mut room = RETURNED_BYTES_MAX;
-    for (index, call) in (0..).zip(calls) {
+    for (index, call) in (0_u32..).zip(calls) {
         let has_no_row = |it: &u32| effects.get(*it as usize).is_some_and(|it| it.rows.is_empty());
         if let Some(source) = call.sources().find(has_no_row) {
             return undo(source, 0);
         }
 
-        let (effect, rows) = run(db, call, &effects, &mut room).map_err(|error| match calls {
-            [_] => error,
-            _ => failure(
-                extended_code(&error).unwrap_or(ffi::SQLITE_ERROR),
-                format_args!("statement {index}: {error}"),
-            ),
-        })?;
+        let (effect, rows) = prepare(db, &call.sql, compiled)
+            .and_then(|statement| run(db, statement, call, &effects, &mut room))
+            .map_err(|error| located(&error, index as usize, calls.len()))?;
         if call.expected_rows.is_some_and(|expected| expected != rows) {
             return undo(index, rows);
         }
@@ -121,10 +132,51 @@ fn transact(db: &Connection, calls: &[Call]) -> Result<Reply> {
     Ok(Reply::Committed(effects))
 }
 
+/// Names the statement in its error, if a transaction has several.
+pub(crate) fn located(error: &rusqlite::Error, index: usize, count: usize) -> rusqlite::Error {
+    let code = extended_code(error).unwrap_or(ffi::SQLITE_ERROR);
+    match count {
+        1 => failure(code, error),
+        _ => failure(code, format_args!("statement {index}: {error}")),
+    }
+}
+
+/// Stops the node if its build lacks something that the proposer's has. The members with that build
+/// apply the command, so a rejection here would lose an acknowledged write.
+fn prepare<'a>(
+    db: &'a Connection,
+    sql: &str,
+    compiled: Option<Compiled>,
+) -> Result<CachedStatement<'a>> {
+    db.prepare_cached(sql).map_err(|error| {
+        // The statement may have secrets, and the reason for a stop is logged.
+        let why = error.to_string().replace(sql, "the statement");
+        let is_lacking = compiled.is_some_and(|proposer| {
+            proposer.sqlite > rusqlite::version_number()
+                || NOT_CONNECTED.iter().any(|words| why.starts_with(words))
+        });
+        let code = extended_code(&error).unwrap_or(ffi::SQLITE_ERROR);
+        if !is_lacking || code & 0xff != ffi::SQLITE_ERROR {
+            return error;
+        }
+
+        let text = format!(
+            "this build cannot compile a statement that another member has written ({why}); start \
+             this member with that build, or with one that has its functions and its SQLite"
+        );
+        failure(ffi::SQLITE_INTERNAL, text)
+    })
+}
+
 /// Also returns the number of rows that the statement has changed, or has returned if it is a
 /// query.
-fn run(db: &Connection, call: &Call, earlier: &[Effect], room: &mut u64) -> Result<(Effect, u64)> {
-    let mut statement = db.prepare_cached(&call.sql)?;
+fn run(
+    db: &Connection,
+    mut statement: CachedStatement<'_>,
+    call: &Call,
+    earlier: &[Effect],
+    room: &mut u64,
+) -> Result<(Effect, u64)> {
     if statement.parameter_count() != call.parameters.len() {
         let given = call.parameters.len();
         return Err(rusqlite::Error::InvalidParameterCount(given, statement.parameter_count()));

@@ -12,6 +12,7 @@ use rusqlite::Connection;
 use crate::database::handle::Database;
 use crate::database::machine::Statements;
 use crate::error::Error;
+use crate::file::File;
 use crate::machine::Definition;
 use crate::node::SqliteNode;
 use crate::plain;
@@ -58,6 +59,9 @@ impl Service {
     }
 
     /// Prepares each connection, as [`SqliteMachine::connect`](crate::SqliteMachine::connect) does.
+    ///
+    /// Roll out a new function or collation before any write uses it. A member that lacks it stops
+    /// at that write, until it is started with the new build.
     pub const fn connect(
         mut self,
         connect: fn(&mut Connection) -> rusqlite::Result<()>,
@@ -80,7 +84,9 @@ impl Service {
         builder: NodeBuilder,
         path: impl AsRef<Path>,
     ) -> Result<Database, StartError> {
-        Ok(Database::new(self.start_store(builder, path.as_ref()).await?, None))
+        let file = File::new(path.as_ref(), self.definition).map_err(MachineError::new)?;
+        let node = self.start_store(builder, &file).await?;
+        Ok(Database::new(node, file, None))
     }
 
     /// Starts a cluster of one member in a temporary directory, for tests. It has had all
@@ -96,11 +102,13 @@ impl Service {
             .allow_plaintext()
             .configure(|config| config.disk_check = false);
 
-        let node = self.start_store(builder, &scratch.path().join("db")).await?;
+        let file =
+            File::new(&scratch.path().join("db"), self.definition).map_err(MachineError::new)?;
+        let node = self.start_store(builder, &file).await?;
         node.node().internal().rehearse_migrations().await.map_err(StartError::Migration)?;
         node.node().bootstrap().await.map_err(MachineError::new)?;
         node.wait_for_tables(MIGRATION_WAIT).await.map_err(MachineError::new)?;
-        Ok(Database::new(node, Some(scratch)))
+        Ok(Database::new(node, file, Some(scratch)))
     }
 
     /// Turns a plain database into a backup, as [`Store::import`] does. Blocks.
@@ -126,8 +134,8 @@ impl Service {
     async fn start_store(
         self,
         builder: NodeBuilder,
-        path: &Path,
+        file: &File,
     ) -> Result<SqliteNode<Statements>, StartError> {
-        Store::start_as(self.definition, builder.members_only(true), path.to_owned()).await
+        Store::start_as(self.definition, builder.members_only(true), file.path.clone()).await
     }
 }

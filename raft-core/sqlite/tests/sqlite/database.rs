@@ -1,19 +1,26 @@
 //! A service that sends its SQL.
 
+use std::sync::Arc;
+
 use raft_core::error::{CommandError, ProposeError};
-use raft_core_sqlite::{Database, Error, Rejected, Row, Service, returned, sql};
+use raft_core_sqlite::{
+    Database, Error, Rejected, Row, Service, SqliteMachine as _, returned, sql,
+};
 use rusqlite::limits::Limit;
-use rusqlite::{ffi, named_params, params, params_from_iter};
+use rusqlite::{Connection, ffi, named_params, params, params_from_iter};
 use telegraph_test_support::{PATIENCE, until};
 
 use crate::club::{BRIEF, Site};
-use crate::script::{assert_fails, query};
+use crate::script::{Script, assert_fails, query};
 
 const TABLES: &str = "
     CREATE TABLE accounts (id INTEGER PRIMARY KEY, name TEXT UNIQUE, balance DEFAULT 10);
     CREATE TABLE entries (account REFERENCES accounts, token DEFAULT (randomblob(8)),
         at DEFAULT CURRENT_TIMESTAMP);
-    CREATE TABLE tags (name PRIMARY KEY) WITHOUT ROWID";
+    CREATE TABLE tags (name PRIMARY KEY) WITHOUT ROWID;
+    CREATE VIEW names AS SELECT name FROM tags;
+    CREATE TRIGGER naming INSTEAD OF INSERT ON names
+        BEGIN INSERT INTO tags VALUES (new.name); END";
 const FIRST: Service = Service::new("bank", &[TABLES]);
 const SECOND: Service = Service::new("bank", &[TABLES, "ALTER TABLE accounts ADD mail"]);
 
@@ -76,6 +83,10 @@ async fn a_mistaken_call_is_explained_and_never_proposed() {
     assert_fails(db.execute("SELECT rootpage FROM SQLITE_MASTER", ()).await, "only a read");
     let others = "DELETE FROM tags WHERE name NOT IN rarray(?)";
     assert_fails(db.execute(others, [None::<i64>]).await, "json_each");
+
+    let typo = db.transaction([sql(OPEN, ["ada"]), sql("SELECT lenght(1)", ())]).await.unwrap_err();
+    assert_eq!(typo.sqlite_code(), Some(ffi::SQLITE_ERROR));
+    assert!(typo.to_string().contains("statement 1: no such function: lenght"), "{typo}");
     assert_eq!(db.node().applied(), before);
 }
 
@@ -225,6 +236,66 @@ async fn a_rollout_takes_writes_throughout_and_applies_each_once() {
     assert_eq!(members[2].execute(mail, ()).await.unwrap(), 1);
     until("all have migrated", async || members.iter().all(|it| it.migrations() == 2)).await;
     assert_eq!(ask(&members[0], "SELECT balance, mail FROM accounts").await, "43|a");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_write_that_needs_the_pending_migration_waits_for_it() {
+    let site = Site::of(2);
+    let old = start(&site, FIRST, 1).await.with_timeout(PATIENCE);
+    let second = start(&site, FIRST, 2).await;
+    old.execute(OPEN, ["ada"]).await.unwrap();
+    second.node().halt().await;
+    let new = start(&site, SECOND, 2).await.with_timeout(PATIENCE);
+
+    // These reads take all connections of the pool while the two writes run.
+    let (entered, mut entries) = tokio::sync::mpsc::unbounded_channel();
+    let hold = Arc::new(tokio::sync::Mutex::new(()));
+    let held = hold.lock().await;
+    for _ in 0..16 {
+        let (db, entered, hold) = (new.clone(), entered.clone(), Arc::clone(&hold));
+        let look = move |_: &Connection| -> rusqlite::Result<()> {
+            entered.send(()).unwrap();
+            drop(hold.blocking_lock());
+            Ok(())
+        };
+        tokio::spawn(async move { db.read(look).await });
+        entries.recv().await.unwrap();
+    }
+    new.execute("INSERT INTO names VALUES ('through a view')", ()).await.unwrap();
+    new.execute(r#"UPDATE "accounts" SET "balance" = 11"#, ()).await.unwrap();
+    drop(held);
+
+    // Without the column, SQLite would take its name for a string, and delete every row.
+    let with_mail = r#"DELETE FROM accounts WHERE "mail" IS NOT NULL"#;
+    let early = new.with_timeout(5 * BRIEF).execute(with_mail, ()).await;
+    assert!(matches!(early, Err(Error::NotMigrated(_))), "{early:?}");
+    assert_fails(early, "no such column: mail");
+
+    old.with_key("order").execute(CREDIT, (1, 1)).await.unwrap();
+    old.node().halt().await;
+    let _upgraded = start(&site, SECOND, 1).await;
+    assert_eq!(new.execute(with_mail, ()).await.unwrap(), 0);
+    new.with_key("order").execute(CREDIT, (1, 1)).await.unwrap();
+    assert_eq!(ask(&new, "SELECT balance FROM accounts").await, "12");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_lacks_a_function_of_the_proposer_stops_and_loses_no_write() {
+    let next = FIRST.connect(Script::connect);
+    let site = Site::of(3);
+    let new = start(&site, next, 1).await.with_timeout(PATIENCE);
+    let _second = start(&site, next, 2).await;
+    let old = start(&site, FIRST, 3).await.with_timeout(PATIENCE);
+
+    let doubled = "INSERT INTO tags VALUES (twice(4321))";
+    assert_fails(old.execute(doubled, ()).await, "no such function");
+    new.execute(doubled, ()).await.unwrap();
+    let why = tokio::time::timeout(PATIENCE, old.node().stopped()).await.unwrap().to_string();
+    assert!(why.contains("no such function: twice") && !why.contains("twice(4321)"), "{why}");
+
+    old.node().halt().await;
+    let upgraded = start(&site, next, 3).await.with_timeout(PATIENCE);
+    assert_eq!(ask(&upgraded, "SELECT name FROM tags").await, "8642");
 }
 
 #[tokio::test(flavor = "multi_thread")]
