@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use raft_core::error::{CommandError, ReadError};
+use raft_core::error::{CommandError, ProposeError, ReadError};
 use rusqlite::ffi;
 use serde::{Deserialize, Serialize};
 
@@ -131,6 +131,32 @@ impl Error {
             Error::UnreadableRow(_) => true,
             _ => false,
         }
+    }
+
+    /// Returns `true` if the cluster or this member could not serve the call for now, as without a
+    /// leader. Over HTTP, that is the status 503. Ask
+    /// [`may_have_happened`](Error::may_have_happened) before you repeat a write without a key.
+    #[must_use]
+    pub fn is_unavailable(&self) -> bool {
+        match self {
+            Error::NotMigrated(_) => true,
+            Error::Read(error) => !matches!(error, ReadError::LostPosition(_)),
+            Error::Command(CommandError::Propose(error)) => !matches!(
+                error,
+                ProposeError::TooLarge { .. }
+                    | ProposeError::TooDeep { .. }
+                    | ProposeError::KeyReused { .. }
+                    | ProposeError::ReplyForgotten
+                    | ProposeError::ReplyNotKept { .. }
+            ),
+            _ => false,
+        }
+    }
+
+    /// Returns `true` if a write was refused because its key had been used for another one.
+    #[must_use]
+    pub fn is_key_reused(&self) -> bool {
+        matches!(self, Error::Command(CommandError::Propose(ProposeError::KeyReused { .. })))
     }
 
     /// Adds the name of the file.

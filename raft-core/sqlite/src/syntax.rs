@@ -79,6 +79,29 @@ pub(crate) fn unquoted(sql: &str) -> impl Iterator<Item = &str> {
     spans(sql).map(|span| sql[span].trim_matches(['"', '`', '[', ']']))
 }
 
+/// Returns the first word of a statement in lower case, or the one that follows its `WITH` clause.
+pub(crate) fn verb(sql: &str) -> String {
+    let mut words = words(sql);
+    let first = words.next().unwrap_or_default();
+    if first != "with" {
+        return first;
+    }
+
+    let mut depth = 0_usize;
+    let mut follows_group = false;
+    for word in words {
+        match word.as_str() {
+            "," | "as" => {}
+            _ if follows_group => return word,
+            "(" => depth += 1,
+            ")" => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        follows_group = depth == 0 && word == ")";
+    }
+    first
+}
+
 /// Puts the chosen ones of the names in double quotes into backquotes, which never make a string.
 pub(crate) fn in_backquotes(sql: &str, is_chosen: impl Fn(&str) -> bool) -> String {
     let mut changed = sql.to_owned();

@@ -29,6 +29,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// A write takes its parameters at once, so that its future borrows none of them.
 type Write<'a, T> = Pin<Box<dyn Future<Output = Result<T, Error>> + Send + 'a>>;
 
+type Session = TypedSession<Store<Statements>>;
+
 /// A replicated database that takes SQL, from a [`Service`](crate::Service). Cheap to clone. The
 /// node halts when the last handle is dropped.
 ///
@@ -45,7 +47,7 @@ struct Member {
     node: SqliteNode<Statements>,
     compiler: Compiler,
     /// The first write opens it.
-    session: OnceCell<TypedSession<Store<Statements>>>,
+    session: OnceCell<Session>,
     /// The directory of a temporary database.
     _scratch: Option<TempDir>,
 }
@@ -164,7 +166,7 @@ impl Database {
     async fn commit(&self, calls: Vec<Call>) -> Result<Vec<Outcome>, Error> {
         let began = Instant::now();
         let left = || self.timeout.saturating_sub(began.elapsed());
-        let Member { node, compiler, session, .. } = &*self.member;
+        let Member { node, compiler, .. } = &*self.member;
         node.wait_for_tables(left()).await?;
 
         let mut migrations = node.migrations();
@@ -179,11 +181,7 @@ impl Database {
         let input = Input::seeded(Command::Transaction { calls, compiled });
         let reply = match request.transpose().map_err(CommandError::from)? {
             Some(request) => Box::pin(node.propose_request(request, input, left())).await?.value,
-            None => {
-                let session = session.get_or_try_init(|| node.open_session(left())).await?;
-                let Answer { position, value } = session.propose(&input, left()).await?;
-                node.explained(position, value).await?
-            }
+            None => self.member.propose(input, left()).await?,
         };
         match reply {
             Reply::Committed(effects) => Ok(effects.into_iter().map(Outcome::new).collect()),
@@ -195,6 +193,36 @@ impl Database {
 }
 
 impl Member {
+    /// Proposes a write in this member's session.
+    async fn propose(&self, input: Input<Command>, patience: Duration) -> Result<Reply, Error> {
+        let began = Instant::now();
+        let left = || patience.saturating_sub(began.elapsed());
+        let session = match self.session.get() {
+            Some(session) => Ok(session),
+            None => Box::pin(self.open_session(patience)).await,
+        };
+
+        let Answer { position, value } = match session {
+            Ok(session) => session.propose(&input, left()).await?,
+            // A deletion needs less room than a session. Without one, it is sent only once.
+            Err(CommandError::Propose(ProposeError::LowDisk)) => {
+                return Ok(Box::pin(self.node.propose(input, left())).await?.value);
+            }
+            Err(error) => return Err(error.into()),
+        };
+        self.node.explained(position, value).await
+    }
+
+    /// Opens the session, or waits for the caller who does. No error leaves a write in doubt.
+    async fn open_session(&self, patience: Duration) -> Result<&Session, CommandError> {
+        let opening = self.session.get_or_try_init(|| self.node.open_session(patience));
+        match timeout(patience, opening).await {
+            Ok(Ok(session)) => Ok(session),
+            Ok(Err(error)) if !error.may_have_happened() => Err(error),
+            _ => Err(ProposeError::NoLeader { detail: "no session was opened".into() }.into()),
+        }
+    }
+
     /// Returns the number of the migration after which the statements have compiled. During a
     /// rollout, those that do not may need one that is to come, and so wait for it.
     async fn compile(&self, calls: &[Call], patience: Duration) -> Result<u32, Error> {

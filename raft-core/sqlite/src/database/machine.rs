@@ -98,8 +98,11 @@ impl SqliteMachine for Statements {
         1
     }
 
+    /// Queries may accompany the deletions, as their conditions.
     fn frees_space(Command::Transaction { calls, .. }: &Command) -> bool {
-        calls.iter().all(|call| syntax::words(&call.sql).next().as_deref() == Some("delete"))
+        let verbs = Vec::from_iter(calls.iter().map(|call| syntax::verb(&call.sql)));
+        verbs.iter().any(|verb| verb == "delete")
+            && verbs.iter().all(|verb| matches!(verb.as_str(), "delete" | "select" | "values"))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Nodes on real sockets: readiness, reads, rejections and upgrades.
 
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -34,27 +35,34 @@ async fn a_retry_may_have_another_seed_but_not_another_command() {
     ));
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_clients_certificate_proposes_commands_but_no_migration() {
-    let site = Site::of(1);
-    let certs = site.path("certs");
+/// Creates the certificates `node` and `client-till`.
+pub(crate) async fn issue_certificates(certs: &Path) {
     let directory = format!("--dir={}", certs.display());
     for words in [vec!["certs", "init"], vec!["certs", "client", "till"]] {
         let line = words.into_iter().chain([directory.as_str()]);
         let ended = Box::pin(Operator::new("club").run_with(&Settings::default(), line)).await;
         assert_eq!(ended, ExitCode::SUCCESS);
     }
-    let tls = |name: &str| {
-        let file = |extension: &str| certs.join(name).with_extension(extension);
-        Tls::from_files(certs.join("ca.pem"), file("pem"), file("key"), "club").unwrap()
-    };
+}
 
-    let builder = site.builder(1).tls(tls("node"));
+pub(crate) fn tls(certs: &Path, name: &str) -> Tls {
+    let file = |extension: &str| certs.join(name).with_extension(extension);
+    Tls::from_files(certs.join("ca.pem"), file("pem"), file("key"), "club").unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clients_certificate_proposes_commands_but_no_migration() {
+    let site = Site::of(1);
+    let certs = site.path("certs");
+    issue_certificates(&certs).await;
+
+    let builder = site.builder(1).tls(tls(&certs, "node"));
     let node = Store::<Club<1>>::start(builder, site.path("1.db")).await.unwrap();
     node.node().bootstrap().await.unwrap();
     until("it is ready", async || node.readiness().is_ok()).await;
     let discovery = Discovery::fixed([site.addresses[0].to_string()]);
-    let config = ClientConfig { discovery, tls: Some(tls("client-till")), ..Default::default() };
+    let tls = Some(tls(&certs, "client-till"));
+    let config = ClientConfig { discovery, tls, ..Default::default() };
     let client = Box::pin(Client::connect(config, PATIENCE)).await.unwrap();
 
     // The number of a variant can also be written with more bytes than it needs.

@@ -1,16 +1,20 @@
 //! A service that sends its SQL.
 
+use std::fs;
 use std::sync::Arc;
 
-use raft_core::error::{CommandError, ProposeError};
+use raft_core_client::discovery::Discovery;
+use raft_core_client::{Client, ClientConfig};
 use raft_core_sqlite::{
     Database, Error, Rejected, Row, Service, SqliteMachine as _, returned, sql,
 };
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, ffi, named_params, params, params_from_iter};
-use telegraph_test_support::{PATIENCE, until};
+use telegraph_test_support::{PATIENCE, clean_command, until};
 
 use crate::club::{BRIEF, Site};
+use crate::cluster::{issue_certificates, tls};
+use crate::disk::mount;
 use crate::script::{Script, assert_fails, query};
 
 const TABLES: &str = "
@@ -136,11 +140,84 @@ async fn a_write_with_a_key_is_applied_once() {
     for _ in 0..2 {
         assert_eq!(keyed.execute(CREDIT, (1, 5)).await.unwrap(), 1);
     }
-    let other = keyed.execute(CREDIT, (1, 6)).await;
-    let Err(Error::Command(CommandError::Propose(ProposeError::KeyReused { .. }))) = other else {
-        panic!("{other:?}")
-    };
+    for other in [keyed.execute(CREDIT, (1, 6)), keyed.execute(DEBIT, (1, 5))] {
+        let error = other.await.unwrap_err();
+        assert!(error.is_key_reused() && !error.is_unavailable(), "{error}");
+    }
     assert_eq!(ask(&db, "SELECT balance FROM accounts").await, "15");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_writes_without_a_quorum_keep_their_own_timeouts_and_have_not_happened() {
+    let site = Site::of(2);
+    let (db, other) = (start(&site, FIRST, 1).await, start(&site, FIRST, 2).await);
+    db.with_timeout(PATIENCE).with_key("no session").execute(OPEN, ["ada"]).await.unwrap();
+    other.node().halt().await;
+
+    let (patient, hurried) = (db.with_timeout(PATIENCE), db.with_timeout(BRIEF));
+    let error = tokio::select! {
+        biased;
+        ended = patient.execute(OPEN, ["alan"]) => panic!("{ended:?}"),
+        ended = hurried.execute(OPEN, ["amy"]) => ended.unwrap_err(),
+    };
+    assert!(error.is_unavailable() && !error.may_have_happened(), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root, to mount a small disk: .ci/run root-tests"]
+async fn deletions_pass_on_a_disk_that_is_too_low_for_a_session() {
+    const FILES: &str = "CREATE TABLE files (data); INSERT INTO files VALUES (zeroblob(11 << 20))";
+    const MIB: u64 = 1 << 20;
+    let disk = tempfile::tempdir().unwrap();
+    mount(disk.path(), "size=64m");
+    let site = Site::of(1);
+    let builder = site.builder(1).configure(|config| {
+        config.low_disk_bytes = 16 * MIB;
+        config.low_disk_percent = 50;
+    });
+    let starting = Service::new("files", &[FILES]).start_node(builder, disk.path().join("db"));
+    let db = starting.await.unwrap();
+    db.node().bootstrap().await.unwrap();
+    until("it has its tables", async || db.readiness().is_ok()).await;
+    let wal_bytes = || fs::metadata(disk.path().join("db-wal")).unwrap().len();
+    until("the WAL has shrunk", async || wal_bytes() < MIB).await;
+
+    // About 6 MiB stay free. A session needs half of the mark, and a deletion a quarter.
+    fs::write(disk.path().join("ballast"), vec![1_u8; 47 << 20]).unwrap();
+    until("sessions are refused", async || db.node().open_session(PATIENCE).await.is_err()).await;
+
+    let (insert, delete) = ("INSERT INTO files VALUES (1)", "DELETE FROM files WHERE 0");
+    assert_fails(db.execute(insert, ()).await, "low disk");
+    assert_fails(db.transaction([sql(delete, ()), sql(insert, ())]).await, "low disk");
+    let chosen = "WITH old (id) AS (SELECT 0), other AS (SELECT 0)
+        DELETE FROM files WHERE rowid IN old";
+    assert_eq!(db.execute(chosen, ()).await.unwrap(), 0);
+    let condition = sql("SELECT 1 FROM files", ()).expect_rows(1);
+    let outcomes = db.transaction([condition, sql("DELETE FROM files", ())]).await.unwrap();
+    assert_eq!(outcomes[1].changed(), 1);
+
+    db.node().shutdown().await.unwrap();
+    assert!(clean_command("umount").arg("--lazy").arg(disk.path()).status().unwrap().success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_members_can_call_a_database() {
+    let site = Site::of(1);
+    let certs = site.path("certs");
+    issue_certificates(&certs).await;
+    let builder = site.builder(1).tls(tls(&certs, "node"));
+    let db = FIRST.start_node(builder, site.path("1.db")).await.unwrap();
+    db.node().bootstrap().await.unwrap();
+    db.execute(OPEN, ["ada"]).await.unwrap();
+
+    let discovery = Discovery::fixed([site.addresses[0].to_string()]);
+    let tls = Some(tls(&certs, "client-till"));
+    let config = ClientConfig { discovery, tls, ..Default::default() };
+    until("the reason for the refusal", async || {
+        let refused = Box::pin(Client::connect(config.clone(), 5 * BRIEF)).await.unwrap_err();
+        refused.to_string().contains("serves only members")
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -86,7 +86,7 @@ fn a_full_disk_rejects_no_command_even_if_apply_ignores_errors() {
     }
 }
 
-fn mount(directory: &Path, options: &str) {
+pub(crate) fn mount(directory: &Path, options: &str) {
     let mut mount = clean_command("mount");
     mount.args(["-t", "tmpfs", "-o", options, "none"]).arg(directory);
     assert!(mount.status().unwrap().success());
