@@ -102,10 +102,20 @@ impl InspectionService for Additions {
                 Err(SqlFailure { why, .. }) => Err(refused(why)),
             }
         };
-        match is_write {
-            // The statements may have secrets, so only the replicated log gets them.
-            true => self.replica.act(&request, "execute", "").run(running).await,
-            false => running.await.map(Response::new),
+        if !is_write {
+            return running.await.map(Response::new);
         }
+
+        // The statements may have secrets, and an error quotes them, so the record gets neither.
+        let mut failure = None;
+        let recorded = async {
+            running.await.map_err(|status| {
+                let code = status.code();
+                failure = Some(status);
+                Status::new(code, "only the operator was told why")
+            })
+        };
+        let answer = self.replica.act(&request, "execute", "").run(recorded).await;
+        failure.map_or(answer, Err)
     }
 }

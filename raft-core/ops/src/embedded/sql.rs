@@ -1,5 +1,6 @@
 //! What a service that takes SQL needs beside an [`Operator`].
 
+use std::error::Error as _;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use raft_core::error::StartError;
 use raft_core::{Node, NodeBuilder};
 use telegraph_proto::admin::RunSqlRequest;
 use telegraph_proto::admin::inspection_service_client::InspectionServiceClient;
+use tonic::Status;
 
 use crate::admin::query::LocalNode;
 use crate::embedded::error::Error;
@@ -38,8 +40,24 @@ pub async fn send(operator: &Operator, data: &DataDir, sql: String, is_write: bo
     let node = LocalNode { program, data_dir: data.path(), limit: TIMEOUT };
     let request = RunSqlRequest { sql, is_write };
     let sending = async {
-        let lines = node.call(async |to| InspectionServiceClient::new(to).run_sql(request).await);
+        let lines = node.call(async |to| {
+            // The node limits the rows, but their JSON can be several times as long.
+            let mut client = InspectionServiceClient::new(to).max_decoding_message_size(usize::MAX);
+            client.run_sql(request).await.map_err(|status| honest(status, is_write))
+        });
         print(program, stream::iter([Ok(lines.await?)]).boxed()).await
     };
     sending.await.map_or_else(|error| report(program.name, &error), |()| ExitCode::SUCCESS)
+}
+
+/// Says that a write may have happened if the connection has failed. The node's own answers have no
+/// source.
+fn honest(status: Status, is_write: bool) -> Status {
+    if !is_write || status.source().is_none() {
+        return status;
+    }
+    Status::unknown(
+        "the outcome is unknown, because the node has not answered. The statements may still be \
+         applied, so check before you run them again",
+    )
 }
