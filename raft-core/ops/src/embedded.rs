@@ -7,7 +7,7 @@
 #![expect(missing_debug_implementations, reason = "most of these types are only for the host")]
 
 mod admin;
-mod apart;
+pub mod apart;
 pub mod commands;
 #[warn(missing_docs)]
 pub(crate) mod error;

@@ -8,7 +8,7 @@ use std::ffi::OsString;
 
 use clap::builder::Resettable::Reset;
 use clap::parser::ValueSource::DefaultValue;
-use clap::{Arg, ArgMatches, Command, Id};
+use clap::{Arg, ArgMatches, Command, FromArgMatches, Id, Subcommand};
 
 /// The switch that an application can share in both directions, so it keeps its id.
 const JSON: &str = "json";
@@ -17,8 +17,52 @@ const JSON: &str = "json";
 /// `program --dry-run cluster member remove n1` must never remove a member.
 const INHERITED: [&str; 3] = ["data_dir", "dry_run", "yes"];
 
+/// End of the id of a flag's copy.
+const OWN: &str = ":own";
+
+/// Operator's commands within an application's parser.
+#[derive(Debug)]
+pub struct Apart<C>(pub C);
+
+impl<C: Subcommand> Subcommand for Apart<C> {
+    fn augment_subcommands(command: Command) -> Command {
+        C::augment_subcommands(command).mut_subcommands(|below| {
+            if C::has_subcommand(below.get_name()) { copy(below) } else { below }
+        })
+    }
+
+    fn augment_subcommands_for_update(command: Command) -> Command {
+        Self::augment_subcommands(command)
+    }
+
+    fn has_subcommand(name: &str) -> bool {
+        C::has_subcommand(name)
+    }
+}
+
+impl<C: Subcommand> FromArgMatches for Apart<C> {
+    fn from_arg_matches(all: &ArgMatches) -> Result<Apart<C>, clap::Error> {
+        let words = words(&alone::<C>(""), all);
+        C::from_arg_matches(&alone::<C>("").try_get_matches_from(words)?).map(Apart)
+    }
+
+    fn update_from_arg_matches(&mut self, all: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(all).map(|new| *self = new)
+    }
+}
+
+/// Returns the operator's commands without an application around them.
+pub(super) fn alone<C: Subcommand>(name: &'static str) -> Command {
+    C::augment_subcommands(Command::new(name)).no_binary_name(true)
+}
+
+/// Returns whether a command with flags has come from an [`Apart`].
+pub(super) fn is_copy(command: &Command) -> bool {
+    command.get_arguments().any(|flag| flag.get_id().as_str().ends_with(OWN))
+}
+
 /// Gives the flags of an operator's command other ids.
-pub(super) fn copy(command: Command) -> Command {
+fn copy(command: Command) -> Command {
     let ids = Vec::from_iter(command.get_arguments().map(|flag| flag.get_id().clone()));
     let command = command.mut_subcommands(copy);
     ids.into_iter().filter(|id| id != JSON).fold(command, rename)
@@ -29,7 +73,7 @@ fn rename(command: Command, id: Id) -> Command {
     let loosen =
         |flag: Arg| flag.requires(Reset).conflicts_with(Reset).required_unless_present(Reset);
     let renamed =
-        |flag: Arg| if *flag.get_id() == id { loosen(flag).id(format!("{id}:own")) } else { flag };
+        |flag: Arg| if *flag.get_id() == id { loosen(flag).id(format!("{id}{OWN}")) } else { flag };
     keep_out(command.mut_args(renamed), id)
 }
 
@@ -55,7 +99,7 @@ pub(super) fn prefer_to(globals: &[Arg], mut command: Command) -> Command {
 }
 
 /// Returns the arguments for `command` that its copy has `found`.
-pub(super) fn words(command: &Command, found: &ArgMatches) -> Vec<OsString> {
+fn words(command: &Command, found: &ArgMatches) -> Vec<OsString> {
     if let Some((name, found)) = found.subcommand() {
         let below = command.find_subcommand(name).map(|below| words(below, found));
         return [vec![name.into()], below.unwrap_or_default()].concat();
@@ -81,7 +125,7 @@ pub(super) fn words(command: &Command, found: &ArgMatches) -> Vec<OsString> {
 /// Returns the id under which a flag has been given, by the operator or by a variable.
 fn source_of(id: &str, found: &ArgMatches) -> Option<String> {
     let source = |id: &str| found.try_contains_id(id).ok().and_then(|_| found.value_source(id));
-    let own = format!("{id}:own");
+    let own = format!("{id}{OWN}");
     let is_shared = INHERITED.contains(&id) || (id == JSON && source(&own).is_none());
     let chosen = if is_shared && source(id) > source(&own) { id.to_owned() } else { own };
     (source(&chosen)? > DefaultValue || chosen == "data_dir").then_some(chosen)

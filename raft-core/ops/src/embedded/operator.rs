@@ -16,7 +16,7 @@ use raft_core::{Node, NodeBuilder, Position};
 
 use crate::backup::restore::contents::{Content, ReadContent};
 use crate::backup::restore::trial::{self, Trial};
-use crate::embedded::apart;
+use crate::embedded::apart::{self, Apart};
 use crate::embedded::commands::{CommonCommand, WITH_SETTINGS};
 use crate::embedded::error::Error;
 use crate::embedded::flags::ClusterFlags;
@@ -207,7 +207,7 @@ impl Operator {
         arguments: impl IntoIterator<Item: Into<OsString>>,
     ) -> ExitCode {
         let parse = || {
-            let all = alone(self.program.name)
+            let all = apart::alone::<Choice>(self.program.name)
                 .bin_name(self.program.command)
                 .subcommand_required(true)
                 .arg_required_else_help(true);
@@ -264,7 +264,8 @@ fn complete(command: Command, serve: &Command, sources: &Sources<'_>, above: &[A
     let command = command.mut_args(|flag| if is_ours(&flag) { sources.add_to(flag) } else { flag });
 
     command.mut_subcommands(|mut below| {
-        if !has_ours || !Choice::has_subcommand(below.get_name()) {
+        let is_operators = Choice::has_subcommand(below.get_name()) || apart::is_copy(&below);
+        if !has_ours || !is_operators {
             return complete(below, serve, sources, &globals);
         }
         if WITH_SETTINGS.contains(&below.get_name()) {
@@ -274,16 +275,9 @@ fn complete(command: Command, serve: &Command, sources: &Sources<'_>, above: &[A
     })
 }
 
-/// Returns the operator's commands without an application around them.
-fn alone(name: &'static str) -> Command {
-    Choice::augment_subcommands(Command::new(name)).no_binary_name(true)
-}
-
 impl Subcommand for OperatorCommand {
     fn augment_subcommands(command: Command) -> Command {
-        Choice::augment_subcommands(command).mut_subcommands(|below| {
-            if Choice::has_subcommand(below.get_name()) { apart::copy(below) } else { below }
-        })
+        Apart::<Choice>::augment_subcommands(command)
     }
 
     fn augment_subcommands_for_update(command: Command) -> Command {
@@ -297,8 +291,7 @@ impl Subcommand for OperatorCommand {
 
 impl FromArgMatches for OperatorCommand {
     fn from_arg_matches(all: &ArgMatches) -> Result<OperatorCommand, clap::Error> {
-        let words = apart::words(&alone(""), all);
-        Box::from_arg_matches(&alone("").try_get_matches_from(words)?).map(OperatorCommand)
+        Apart::<Box<Choice>>::from_arg_matches(all).map(|Apart(choice)| OperatorCommand(choice))
     }
 
     fn update_from_arg_matches(&mut self, all: &ArgMatches) -> Result<(), clap::Error> {
