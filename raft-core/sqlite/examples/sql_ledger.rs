@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::{Json, Router, routing};
-use raft_core_sqlite::operator::{self, Settings};
+use raft_core_sqlite::operator::{self, Running, Settings};
 use raft_core_sqlite::{Database, Error, Service, sql};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -62,34 +62,41 @@ async fn balance(db: State<Database>, Path(account): Path<String>) -> Answer {
 }
 
 fn failure(error: Error) -> (StatusCode, String) {
-    match error {
-        Error::UnexpectedRows { .. } => (StatusCode::CONFLICT, "overdrawn".into()),
-        other => (StatusCode::SERVICE_UNAVAILABLE, other.to_string()),
-    }
+    let status = match error {
+        Error::UnexpectedRows { .. } => return (StatusCode::CONFLICT, "overdrawn".into()),
+        _ if error.is_key_reused() => StatusCode::UNPROCESSABLE_ENTITY,
+        _ if error.is_unavailable() => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
+    };
+    (status, error.to_string())
 }
 
-#[tokio::main]
-async fn main() -> anyhow::Result<ExitCode> {
-    tracing_subscriber::fmt().with_writer(std::io::stderr).log_internal_errors(false).init();
-    let (db, http, cluster) = match LEDGER.parse() {
-        Command::Serve { db, http, cluster } => (db, http, cluster),
-        Command::Cluster(command) => return Ok(LEDGER.run(command).await),
-    };
+async fn ready(db: State<Database>) -> Result<(), (StatusCode, String)> {
+    db.readiness().map_err(|why| (StatusCode::SERVICE_UNAVAILABLE, why))
+}
 
-    let listener = tokio::net::TcpListener::bind(http).await?;
-    let running = LEDGER.start(cluster, db).await?;
-    let ready = async |db: State<Database>| {
-        db.readiness().map_err(|why| (StatusCode::SERVICE_UNAVAILABLE, why))
-    };
+async fn serve(running: Running<Database>, http: SocketAddr) -> std::io::Result<()> {
+    let observed = running.clone();
     let routes = Router::new()
         .route("/postings", routing::post(post))
         .route("/balances/{account}", routing::get(balance))
         .route("/readyz", routing::get(ready))
+        .route("/metrics", routing::get(move || async move { observed.metrics() }))
         .with_state(running.node().clone());
 
+    let listener = tokio::net::TcpListener::bind(http).await?;
     let mut terminate = signal(SignalKind::terminate())?;
     let until = running.until(async move { terminate.recv().await });
-    axum::serve(listener, routes).with_graceful_shutdown(until).await?;
-    running.stop().await?;
-    Ok(ExitCode::SUCCESS)
+    axum::serve(listener, routes).with_graceful_shutdown(until).await
+}
+
+#[tokio::main]
+async fn main() -> ExitCode {
+    tracing_subscriber::fmt().with_writer(std::io::stderr).log_internal_errors(false).init();
+    match LEDGER.parse() {
+        Command::Serve { db, http, cluster } => {
+            LEDGER.serve(cluster, db, |running| serve(running, http)).await
+        }
+        Command::Cluster(command) => LEDGER.run(command).await,
+    }
 }

@@ -3,22 +3,24 @@
 //! It needs the feature `operator`. The types from raft-core-host are described in its guide
 //! "Replicate an existing service".
 
+mod json;
+mod log;
 mod sql;
 
+use std::fmt::Display;
 use std::io::{Write as _, stderr, stdout};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{ArgMatches, FromArgMatches, Parser, Subcommand};
+use raft_core_ops::internal::embedded::apart::Apart;
 use raft_core_ops::internal::embedded::sql::{send, start};
 use raft_core_ops::internal::settings::DataDir;
 pub use raft_core_ops::{Error, Running, Settings};
 use raft_core_ops::{Operator, OperatorCommand};
 
 use crate::database::handle::Database;
-use crate::database::machine::Statements;
 use crate::database::service::Service;
-use crate::store::Store;
 
 /// The operator's commands, as a clap subcommand. They are those of every cluster, such as
 /// `status`, `backup` and `log`, and also `query`, `execute`, `import` and `export`. Later releases
@@ -30,8 +32,15 @@ pub struct Command(Choice);
 enum Choice {
     #[command(flatten)]
     Cluster(OperatorCommand),
+    #[command(flatten)]
+    Sql(Apart<Sql>),
+}
+
+#[derive(Debug, Subcommand)]
+enum Sql {
     /// Run a query at the running node, and print its rows as lines of JSON.
     Query {
+        /// One SELECT.
         #[arg(allow_hyphen_values = true)]
         sql: String,
         #[command(flatten)]
@@ -39,6 +48,7 @@ enum Choice {
     },
     /// Run statements as one transaction, through the running node.
     Execute {
+        /// The statements, separated by semicolons, without BEGIN and COMMIT.
         #[arg(allow_hyphen_values = true)]
         sql: String,
         #[command(flatten)]
@@ -68,7 +78,8 @@ impl Service {
     /// and calls wait for that. [`Running::node`] is the [`Database`].
     ///
     /// # Errors
-    /// If the settings are wrong, before any data is changed, and as [`Store::start`].
+    /// If the settings are wrong, before any data is changed, and as
+    /// [`Store::start`](crate::Store::start).
     pub async fn start(
         self,
         settings: Settings,
@@ -77,6 +88,29 @@ impl Service {
         let path = path.as_ref().to_owned();
         let start_node = move |builder| self.start_node(builder, path);
         start(&self.operator(), settings, start_node, |db| Some(sql::runner(db))).await
+    }
+
+    /// [Starts](Service::start) a node, runs your server, and stops the node when that has ended.
+    /// Let the server end with [`Running::until`]. Prints any failure, and returns the program's
+    /// [exit code](Error::exit_code).
+    pub async fn serve<E: Display, F: Future<Output = Result<(), E>>>(
+        self,
+        settings: Settings,
+        path: impl AsRef<Path>,
+        server: impl FnOnce(Running<Database>) -> F,
+    ) -> ExitCode {
+        let running = match Box::pin(self.start(settings, path)).await {
+            Ok(running) => running,
+            Err(error) => return self.fail(&error, error.exit_code()),
+        };
+        let code = match server(running.clone()).await {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(error) => self.fail(&error, ExitCode::FAILURE),
+        };
+        match running.stop().await {
+            Ok(()) => code,
+            Err(error) => self.fail(&error, error.exit_code()),
+        }
     }
 
     /// Works like [`Parser::parse`], and lets each of the [`Settings`] be a variable too, such as
@@ -90,36 +124,45 @@ impl Service {
     /// block, so run it in a process that does no other work.
     pub async fn run(self, Command(choice): Command) -> ExitCode {
         let operator = self.operator();
-        let outcome = match choice {
+        let command = match choice {
             Choice::Cluster(command) => return operator.run(command).await,
-            Choice::Query { sql, data } => return send(&operator, &data, sql, false).await,
-            Choice::Execute { sql, data } => return send(&operator, &data, sql, true).await,
-            Choice::Import { database, backup, migrations } => {
+            Choice::Sql(Apart(command)) => command,
+        };
+        let outcome = match command {
+            Sql::Query { sql, data } => return send(&operator, &data, sql, false).await,
+            Sql::Execute { sql, data } => return send(&operator, &data, sql, true).await,
+            Sql::Import { database, backup, migrations } => {
                 self.import(database, migrations, &backup).map(|_| {
                     let (backup, command) = (backup.display(), self.command);
                     format!("Wrote {backup}. Load it on one node with `{command} restore`.")
                 })
             }
-            Choice::Export { database, plain } => self.export(database, &plain).map(|migrations| {
-                format!("Wrote {}, which has had {migrations} migrations.", plain.display())
+            Sql::Export { database, plain } => self.export(database, &plain).map(|migrations| {
+                format!("Wrote {}, whose last migration is number {migrations}.", plain.display())
             }),
         };
 
-        // The work is over, so a closed pipe changes nothing.
-        let _ = match &outcome {
-            Ok(text) => writeln!(stdout(), "{text}"),
-            Err(error) => writeln!(stderr(), "{}: {error}", self.name),
-        };
-        if outcome.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+        match outcome {
+            Ok(text) => {
+                // The work is over, so a closed pipe changes nothing.
+                let _ = writeln!(stdout(), "{text}");
+                ExitCode::SUCCESS
+            }
+            Err(error) => self.fail(&error, ExitCode::FAILURE),
+        }
+    }
+
+    /// Prints a failure, and returns its code.
+    fn fail(self, error: &impl Display, code: ExitCode) -> ExitCode {
+        let _ = writeln!(stderr(), "{}: {error}", self.name);
+        code
     }
 
     fn operator(self) -> Operator {
         let operator = Operator::new(self.name).invoked_as(self.command);
-        operator.with_protocol::<Store<Statements>>().with_trial(
-            move |builder, scratch| async move {
-                Ok(self.start_node(builder, scratch.join("db")).await?)
-            },
-        )
+        operator.with_protocol::<log::Listing>().with_trial(move |builder, scratch| async move {
+            Ok(self.start_node(builder, scratch.join("db")).await?)
+        })
     }
 }
 

@@ -183,12 +183,7 @@ impl Database {
             Some(request) => Box::pin(node.propose_request(request, input, left())).await?.value,
             None => self.member.propose(input, left()).await?,
         };
-        match reply {
-            Reply::Committed(effects) => Ok(effects.into_iter().map(Outcome::new).collect()),
-            Reply::UnexpectedRows { statement, rows } => {
-                Err(Error::UnexpectedRows { statement: statement as usize, rows })
-            }
-        }
+        Outcome::all_of(reply)
     }
 }
 

@@ -55,7 +55,7 @@ pub(crate) enum Parameter {
     },
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Reply {
     Committed(Vec<Effect>),
     /// Nothing was changed.

@@ -2,7 +2,7 @@
 
 use rusqlite::types::{FromSql, ValueRef};
 
-use crate::database::machine::Effect;
+use crate::database::machine::{Effect, Reply};
 use crate::database::value::Value;
 use crate::error::Error;
 
@@ -25,7 +25,17 @@ pub trait FromRow<Shape>: Sized {
 }
 
 impl Outcome {
-    pub(crate) fn new(Effect { changed, rows }: Effect) -> Outcome {
+    /// Returns the outcome of each statement of a transaction.
+    pub(crate) fn all_of(reply: Reply) -> Result<Vec<Outcome>, Error> {
+        match reply {
+            Reply::Committed(effects) => Ok(effects.into_iter().map(Outcome::new).collect()),
+            Reply::UnexpectedRows { statement, rows } => {
+                Err(Error::UnexpectedRows { statement: statement as usize, rows })
+            }
+        }
+    }
+
+    fn new(Effect { changed, rows }: Effect) -> Outcome {
         Outcome { changed, rows: rows.into_iter().map(Row).collect() }
     }
 

@@ -3,18 +3,17 @@
 use std::sync::Arc;
 
 use raft_core_ops::internal::embedded::inspection::{RunSql, SqlFailure};
-use rusqlite::types::ValueRef;
 use rusqlite::{Connection, ffi};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::database::handle::Database;
-use crate::database::rows::Row;
 use crate::database::statement::sql;
 use crate::error::{Error, failure};
-use crate::syntax;
+use crate::operator::json::{of_outcome, of_value};
+use crate::{limits, syntax};
 
-/// Longest output of a query. It travels in one message.
-const OUTPUT_BYTES_MAX: usize = 3 << 20;
+/// Size of a query's output from which it fails. The node holds all of it in memory.
+const OUTPUT_BYTES_MAX: u64 = 3 << 20;
 
 pub(super) fn runner(db: &Database) -> RunSql {
     let db = db.clone();
@@ -40,22 +39,15 @@ async fn execute(db: &Database, text: &str) -> Result<String, Error> {
         return Err(failure(ffi::SQLITE_MISUSE, "this text has no statement").into());
     }
 
-    let mut lines = String::new();
-    for outcome in db.transaction(statements).await? {
-        let rows: Vec<Row> = outcome.rows()?;
-        let rows = Vec::from_iter(rows.iter().map(|row| Value::from_iter(row.values().map(shown))));
-        lines += &format!("{}\n", json!({"changed": outcome.changed(), "rows": rows}));
-    }
-    Ok(lines)
+    let outcomes = db.transaction(statements).await?;
+    Ok(outcomes.iter().map(|outcome| of_outcome(outcome).to_string() + "\n").collect())
 }
 
 /// Returns a line for each row, with the columns in their order.
 fn query(db: &Connection, text: &str) -> rusqlite::Result<String> {
     // Others could change the connection, which later reads of the service use.
     let mut all = syntax::statements(text);
-    let is_query = |sql: &str| {
-        matches!(syntax::words(sql).next().as_deref(), Some("select" | "with" | "values"))
-    };
+    let is_query = |sql: &str| matches!(syntax::verb(sql).as_str(), "select" | "values" | "with");
     let Some(only) = all.next().filter(|it| is_query(it.sql) && all.next().is_none()) else {
         return Err(failure(ffi::SQLITE_MISUSE, "give one SELECT; `execute` changes rows"));
     };
@@ -69,25 +61,17 @@ fn query(db: &Connection, text: &str) -> rusqlite::Result<String> {
     let mut lines = String::new();
     let mut rows = statement.query([])?;
     while let Some(row) = rows.next()? {
-        let mut fields = Vec::new();
         for (column, name) in names.iter().enumerate() {
-            fields.push(format!("{name}:{}", shown(row.get_ref(column)?)));
+            let value = row.get_ref(column)?;
+            if lines.len() as u64 + limits::size(value) > OUTPUT_BYTES_MAX {
+                let why =
+                    "the rows exceed 3 MiB; add a LIMIT, or query an `export` of the database";
+                return Err(failure(ffi::SQLITE_TOOBIG, why));
+            }
+            let before = if column == 0 { '{' } else { ',' };
+            lines += &format!("{before}{name}:{}", of_value(value));
         }
-        lines += &format!("{{{}}}\n", fields.join(","));
-        if lines.len() > OUTPUT_BYTES_MAX {
-            let why = "the rows exceed 3 MiB; add a LIMIT, or `export` the database and query that";
-            return Err(failure(ffi::SQLITE_TOOBIG, why));
-        }
+        lines += "}\n";
     }
     Ok(lines)
-}
-
-fn shown(value: ValueRef<'_>) -> Value {
-    match value {
-        ValueRef::Null => Value::Null,
-        ValueRef::Integer(number) => number.into(),
-        ValueRef::Real(number) => number.into(),
-        ValueRef::Text(bytes) => String::from_utf8_lossy(bytes).into(),
-        ValueRef::Blob(bytes) => json!({"hex": hex::encode(bytes)}),
-    }
 }
