@@ -15,4 +15,5 @@ mod pasts;
 mod plain_backups;
 mod recoveries;
 mod site;
+mod sql;
 mod strangers;

@@ -1,0 +1,206 @@
+//! A service that keeps its SQL, as its operator and its callers see it.
+
+use std::io::{Write as _, read_to_string};
+use std::net::{SocketAddr, TcpStream};
+use std::process::{Command, Stdio};
+
+use serde_json::{Value, json};
+use telegraph_test_support::{
+    Process, assert_no_crash, built, clean_command, eventually, free_address, shown,
+};
+use tempfile::TempDir;
+
+const POSTINGS: &str = "SELECT account, amount FROM postings ORDER BY rowid";
+
+/// A working directory for one node. Its commands find the data directory by its variable.
+struct Site {
+    directory: TempDir,
+    http: SocketAddr,
+}
+
+impl Site {
+    fn new() -> Site {
+        Site { directory: TempDir::new().unwrap(), http: free_address() }
+    }
+
+    fn command(&self, words: &[&str]) -> Command {
+        let mut command = clean_command(built("examples/sql_ledger"));
+        command.args(words).current_dir(&self.directory).stdin(Stdio::null());
+        command.env("LEDGER_DATA_DIR", "node").env("TMPDIR", self.directory.path());
+        command
+    }
+
+    fn start(&self) -> Process {
+        let http = self.http.to_string();
+        let serve = self.command(&["serve", "--dev", "--db", "ledger.db", "--http", &http]);
+        let mut node = Process::of(serve, self.directory.path().join("log"));
+        node.start();
+        eventually("its tables", || {
+            node.assert_running();
+            let answer = self.command(&["cluster", "query", POSTINGS]).output().unwrap();
+            answer.status.success().then_some(())
+        });
+        node
+    }
+
+    /// Runs an operator's command that must end with `code`. Returns its output, or else its error.
+    #[track_caller]
+    fn ends(&self, words: &[&str], code: i32) -> String {
+        let output = self.command(&["cluster"]).args(words).output().unwrap();
+        assert_no_crash(&output);
+        assert_eq!(output.status.code(), Some(code), "{}", shown(&output));
+        String::from_utf8(if code == 0 { output.stdout } else { output.stderr }).unwrap()
+    }
+
+    #[track_caller]
+    fn fails(&self, words: &[&str], code: i32, why: &str) {
+        let error = self.ends(words, code);
+        assert!(error.contains(why), "{error}");
+    }
+
+    #[track_caller]
+    fn lines(&self, words: &[&str]) -> Vec<Value> {
+        self.ends(words, 0).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    /// Returns the HTTP status of a posting.
+    fn post(&self, reference: &str, amount: i32) -> u16 {
+        let body = json!({"reference": reference, "account": "ada", "amount": amount}).to_string();
+        let head = "POST /postings HTTP/1.0\r\ncontent-type: application/json\r\ncontent-length:";
+        let mut stream = eventually("the port", || TcpStream::connect(self.http).ok());
+        write!(stream, "{head} {}\r\n\r\n{body}", body.len()).unwrap();
+        read_to_string(stream).unwrap().split(' ').nth(1).unwrap().parse().unwrap()
+    }
+}
+
+#[test]
+fn an_operator_reads_and_writes_through_the_running_node() {
+    let site = Site::new();
+    site.fails(&["query", POSTINGS], 69, "no node runs");
+    site.fails(&["execute", "DELETE FROM postings"], 69, "no node runs");
+    let mut node = site.start();
+
+    let two = "-- a gift\nINSERT INTO postings VALUES ('1', 'ada', 5), ('2', 'a;b', 7);
+        UPDATE postings SET amount = amount + 1 WHERE account = 'ada' RETURNING amount;";
+    let effects = [json!({"changed": 2, "rows": []}), json!({"changed": 1, "rows": [[6]]})];
+    assert_eq!(site.lines(&["execute", two]), effects);
+    let rows = [json!({"account": "ada", "amount": 6}), json!({"account": "a;b", "amount": 7})];
+    assert_eq!(site.lines(&["query", POSTINGS]), rows);
+
+    let odd = "SELECT NULL z, 0.5 r, -1e999 i, x'00ff' b, CAST(x'ff' AS TEXT) t";
+    let line = r#"{"z":null,"r":0.5,"i":{"real":"-inf"},"b":{"hex":"00ff"},"t":{"text_hex":"ff"}}"#;
+    assert_eq!(site.ends(&["query", odd], 0).trim_end(), line);
+
+    for (command, sql, why) in [
+        ("query", "DELETE FROM postings", "`execute` changes rows"),
+        ("query", "WITH a AS (SELECT 1) DELETE FROM postings", "`execute` changes rows"),
+        ("query", "SELECT 1; DELETE FROM postings", "give one SELECT"),
+        ("query", "SELECT * FROM posting", "no such table: posting"),
+        ("query", "SELECT zeroblob(4000000)", "add a LIMIT"),
+        ("execute", " ", "no statement"),
+        ("execute", "DROP TABLE postings", "in a migration"),
+        ("execute", "DELETE FROM postings; DELETE postings", "statement 1: near"),
+        ("execute", "DELETE FROM postings; SELECT abs(1 << 63)", "integer overflow"),
+        ("execute", "UPDATE postings SET account = 'secret' WHERE nothing_", "no such column"),
+    ] {
+        site.fails(&[command, sql], 1, why);
+    }
+    assert_eq!(site.lines(&["query", POSTINGS]), rows);
+
+    assert!(node.terminate().success());
+    assert!(node.log().contains("execute") && !node.log().contains("secret"), "{}", node.log());
+}
+
+#[test]
+fn the_log_shows_the_statements_of_callers_with_their_parameters_and_no_seed() {
+    let site = Site::new();
+    let _node = site.start();
+    for (reference, amount, status) in [("a", 5, 200), ("a", 5, 200), ("a", 6, 422), ("b", -9, 409)]
+    {
+        assert_eq!(site.post(reference, amount), status, "{reference} {amount}");
+    }
+
+    let log = site.lines(&["log"]);
+    let [migration, paid, overdrawn] = &log[..] else { panic!("{log:?}") };
+    let tables = migration["command"]["sql"].as_str().unwrap();
+    assert!(tables.starts_with("CREATE TABLE"));
+    assert_eq!(migration["command"], json!({"migration": 1, "sql": tables}));
+    assert_eq!(migration["reply"], "migrated");
+
+    let insert = "INSERT INTO postings (reference, account, amount) VALUES (?, ?, ?)";
+    let check = &paid["command"][1]["sql"];
+    let statements = json!([
+        {"sql": insert, "parameters": ["a", "ada", 5]},
+        {"sql": check, "parameters": ["ada"], "expect_rows": 1},
+    ]);
+    assert_eq!(paid["command"], statements);
+    assert_eq!(paid["reply"], json!([{"changed": 1, "rows": []}, {"changed": 0, "rows": [[5]]}]));
+    let why = "nothing was changed, because statement 1 has found 0 rows";
+    assert_eq!(overdrawn["reply"], json!({"rejected": why}));
+}
+
+#[test]
+fn a_backup_passes_its_trial_and_an_export_can_be_imported() {
+    let site = Site::new();
+    let _node = site.start();
+    site.ends(&["execute", "INSERT INTO postings VALUES ('1', 'ada', 5)"], 0);
+    site.ends(&["backup", "first.backup"], 0);
+    assert!(site.ends(&["backups", "first.backup", "--try-restore"], 0).contains("restores"));
+
+    assert!(site.ends(&["export", "ledger.db", "plain.db"], 0).contains("number 1"));
+    site.fails(&["export", "ledger.db", "plain.db"], 1, "exists");
+
+    let other = Site::new();
+    let plain = site.directory.path().join("plain.db");
+    let plain = plain.to_str().unwrap();
+    other.fails(&["import", plain, "plain.backup"], 2, "--migrations");
+    other.fails(&["import", plain, "plain.backup", "--migrations", "2"], 1, "has only 1");
+    other.ends(&["import", plain, "plain.backup", "--migrations", "1"], 0);
+    other.ends(&["restore", "plain.backup", "--dev"], 0);
+    let _restored = other.start();
+    assert_eq!(other.lines(&["query", POSTINGS]), [json!({"account": "ada", "amount": 5})]);
+}
+
+#[test]
+fn a_start_with_wrong_settings_ends_with_their_exit_code() {
+    let site = Site::new();
+    let mut serve = site.command(&["serve", "--db", "ledger.db", "--http", "127.0.0.1:0"]);
+    let output = serve.args(["--dev", "--bootstrap-expect", "3"]).output().unwrap();
+    assert_eq!(output.status.code(), Some(2), "{}", shown(&output));
+    assert!(shown(&output).contains("ledger: --dev runs a single node"), "{}", shown(&output));
+}
+
+#[test]
+fn a_restore_gets_past_a_statement_that_is_far_too_slow() {
+    let site = Site::new();
+    let mut node = site.start();
+    site.ends(&["execute", "INSERT INTO postings VALUES ('1', 'ada', 5)"], 0);
+
+    let joins = ", d".repeat(15);
+    let slow = format!("WITH d AS (VALUES (0), (1), (2), (3), (4)) SELECT count(*) FROM d{joins}");
+    let mut execute = site.command(&["cluster", "execute", &slow]);
+    let waiting = execute.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut seen = None;
+    eventually("the node stays behind its log", || {
+        let status = site.command(&["cluster", "status", "--json"]).output().unwrap().stdout;
+        let node = serde_json::from_slice::<Value>(&status).ok()?["members"][0].clone();
+        let applied = node["applied"].as_u64().filter(|_| node["behind"] != 0)?;
+        (seen.replace(applied) == Some(applied)).then_some(())
+    });
+    node.kill();
+    let said = shown(&waiting.wait_with_output().unwrap());
+    assert!(said.contains("the outcome is unknown"), "{said}");
+
+    site.ends(&["backup", "whole.backup"], 0);
+    let last = site.lines(&["log", "--backup", "whole.backup", "--proposed"]).pop().unwrap();
+    assert_eq!(last["command"], json!([{"sql": slow}]));
+
+    let other = Site::new();
+    let before = other.directory.path().join("before.backup");
+    let position = last["position"].as_str().unwrap();
+    site.ends(&["backup", before.to_str().unwrap(), "--before", position], 0);
+    other.ends(&["restore", "before.backup", "--dev"], 0);
+    let _restored = other.start();
+    other.ends(&["execute", "UPDATE postings SET amount = amount + 1"], 0);
+    assert_eq!(other.lines(&["query", POSTINGS]), [json!({"account": "ada", "amount": 6})]);
+}
