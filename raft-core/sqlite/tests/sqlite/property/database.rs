@@ -157,12 +157,18 @@ async fn send(db: &Database, calls: &[Call]) -> Outcome {
     result.or_else(|error| match error {
         Error::UnexpectedRows { statement, rows, .. } => Ok(show_surprise(statement, rows)),
         Error::Rejected { reason, .. } => Err(reason),
+        Error::Sqlite(_) => Err(Rejected::Sqlite(error.sqlite_code().unwrap())),
         other => panic!("{other}: {calls:?}"),
     })
 }
 
 /// Runs the statements in a transaction of plain SQLite.
 fn run(db: &Connection, calls: &[Call]) -> rusqlite::Result<String> {
+    // A member compiles all statements before it proposes any.
+    for call in calls {
+        db.prepare(&call.sql)?;
+    }
+
     let mut effects = String::new();
     for (nth, Call { sql, expected_rows }) in calls.iter().enumerate() {
         let rows = query(db, sql)?;
