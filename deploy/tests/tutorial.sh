@@ -74,6 +74,7 @@ step_seats_install() {
 
 step_seats_spread() {
   unlabel_seats 2 a
+  taught b 'docker container prune --force --filter label=com.docker.swarm.service.name=seats_nodeN' nodeN=node2
   taught b 'docker volume rm seats_dataN' dataN=data2
   label_seats 2 b
   wait_until "node2 to vote" seats_at b health

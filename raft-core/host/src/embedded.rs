@@ -1,10 +1,11 @@
 //! [backups]: crate::backups
 //! [evolution]: raft_core::guide::evolution
+//! [idempotency-keys]: raft_core::guide::guarantees#idempotency-keys
 //! [ledger]: crate#other-documents
 //! [overload]: raft_core::guide::guarantees#overload
-//! [recipes]: raft_core::guide::recipes
 //! [runbook]: crate#other-documents
-//! [safe-retries]: mod@crate::reference#safe-retries
+//! [sqlite]: crate#other-documents
+//! [tables]: crate#other-documents
 //! [tutorial]: crate::tutorial
 //!
 #![cfg_attr(doc, doc = include_str!("../../../docs/library/existing-service.md"))]

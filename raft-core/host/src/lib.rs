@@ -70,6 +70,7 @@ The repository also has these:
 | upgrades and rollback | `docs/operating/upgrading.md` |
 | Kubernetes manifests and alert rules | `deploy/kubernetes` |
 | the example of [`embedded`] | `raft-core/host/examples/ledger` |
+| the guides to other stores | `docs/library/sqlite.md`, `docs/library/tables.md` |
 
 # The life of a request
 
@@ -114,6 +115,7 @@ pub mod backups {}
 
 /// [backups]: crate::backups
 /// [existing]: crate::embedded
+/// [idempotency-keys]: raft_core::guide::guarantees#idempotency-keys
 /// [kubernetes]: crate#other-documents
 /// [runbook]: crate#other-documents
 /// [tenants]: crate::tenants
@@ -128,6 +130,7 @@ pub mod reference {}
 pub mod tenants {}
 
 /// [a-large-state-in-memory]: raft_core::guide::recipes#a-large-state-in-memory
+/// [backups]: crate::backups
 /// [evolution]: raft_core::guide::evolution
 /// [fixing-a-bug-in-apply]: raft_core::guide::evolution#fixing-a-bug-in-apply
 /// [reference]: mod@crate::reference

@@ -1,3 +1,7 @@
+//! [evolution]: raft_core::guide::evolution
+//! [queries]: raft_core::guide::queries
+//! [types]: raft_core::guide::types
+//!
 #![cfg_attr(doc, doc = include_str!("../../../docs/library/tables.md"))]
 //!
 //! # How it works inside
