@@ -52,7 +52,7 @@ impl Kind {
     }
 }
 
-/// An error of a route, which callers receive as a [problem document](crate#errors).
+/// An error of a route, which callers receive as a [problem document](mod@crate::reference#errors).
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{code}: {detail}")]
 pub struct Problem {
