@@ -32,27 +32,20 @@
 #[cfg_attr(doc, doc = include_str!("../../docs/library/cluster.md"))]
 pub mod cluster {}
 
-/// [diverged-replicas]: crate::guide::operations#diverged-replicas
-/// [guarantees]: crate::guide::guarantees
-/// [older-releases]: crate::guide::operations#older-releases
 /// [replacing-a-node]: crate::guide::operations#replacing-a-node
+/// [subscriptions]: crate::guide::guarantees#subscriptions
 ///
 #[cfg_attr(doc, doc = include_str!("../../docs/library/evolution.md"))]
 pub mod evolution {}
 
-/// [a-panic-in-apply]: crate::guide::operations#a-panic-in-apply
-/// [a-task-on-the-leader]: crate::guide::recipes#a-task-on-the-leader
-/// [backup-restore-and-loss-of-quorum]: crate::guide::operations#backup-restore-and-loss-of-quorum
 /// [certificates]: crate::guide::operations#certificates
 /// [evolution]: crate::guide::evolution
-/// [following-the-log]: crate::guide::recipes#following-the-log
-/// [log-time]: crate::guide::guarantees#log-time
-/// [many-operations-in-one-entry]: crate::guide::recipes#many-operations-in-one-entry
 /// [monitoring]: crate::guide::operations#monitoring
 /// [node-identity]: crate::guide::guarantees#node-identity
 /// [preferred-leader]: crate::guide::operations#preferred-leader
 /// [queries]: crate::guide::queries
 /// [reads]: crate::guide::guarantees#reads
+/// [recipes]: crate::guide::recipes
 /// [types]: crate::guide::types
 /// [writes]: crate::guide::guarantees#writes
 ///
@@ -62,12 +55,9 @@ pub mod features {}
 /// [a-large-state-in-memory]: crate::guide::recipes#a-large-state-in-memory
 /// [a-panic-in-apply]: crate::guide::operations#a-panic-in-apply
 /// [diverged-replicas]: crate::guide::operations#diverged-replicas
-/// [evolution]: crate::guide::evolution
 /// [following-the-log]: crate::guide::recipes#following-the-log
-/// [memory-and-disk]: crate::guide::operations#memory-and-disk
-/// [older-releases]: crate::guide::operations#older-releases
+/// [if-a-build-is-refused]: crate::guide::evolution#if-a-build-is-refused
 /// [timeouts]: crate::guide::operations#timeouts
-/// [types]: crate::guide::types
 ///
 #[cfg_attr(doc, doc = include_str!("../../docs/library/guarantees.md"))]
 pub mod guarantees {}
@@ -94,20 +84,20 @@ pub mod paper {}
 
 /// [certificates]: crate::guide::cluster#certificates
 /// [limits]: crate::guide::evolution#limits
+/// [nesting]: crate::guide::types#nesting
 /// [reads]: crate::guide::guarantees#reads
 /// [tables]: crate::guide#other-documents
 ///
 #[cfg_attr(doc, doc = include_str!("../../docs/library/queries.md"))]
 pub mod queries {}
 
-/// [Context]: crate::Context
+/// [Handle::subscribe]: crate::command::Handle::subscribe
 /// [Node::metric_families]: crate::Node::metric_families
 /// [Node::metrics]: crate::Node::metrics
 /// [Node::while_leading]: crate::Node::while_leading
 /// [Position]: crate::Position
 /// [StateMachine::next_wake_up]: crate::StateMachine::next_wake_up
 /// [TypedNode::read_long]: crate::TypedNode::read_long
-/// [Handle::subscribe]: crate::command::Handle::subscribe
 /// [evolution]: crate::guide::evolution
 /// [leader::Timers]: crate::leader::Timers
 /// [log-time]: crate::guide::guarantees#log-time
@@ -116,6 +106,7 @@ pub mod queries {}
 #[cfg_attr(doc, doc = include_str!("../../docs/library/recipes.md"))]
 pub mod recipes {}
 
+/// [storing-json]: crate::guide::recipes#storing-json
 /// [unreadable-snapshots]: crate::guide::operations#unreadable-snapshots
 ///
 #[cfg_attr(doc, doc = include_str!("../../docs/library/types.md"))]
