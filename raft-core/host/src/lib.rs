@@ -56,7 +56,7 @@ curl localhost:8000/v1/commands --json '{"Add": 5}'  # in a second terminal
 | [`tutorial`] | from `cargo new` to three nodes with TLS, and to Docker Swarm |
 | [`mod@reference`] | the HTTP API, settings, metrics and limits |
 | [`tenants`] | rights and limits for each token, waiting queries, tests and nginx |
-| [`backups`] | schedules, point-in-time restores, encryption and S3 |
+| [`backups`] | schedules, the steps of a restore, encryption and S3 |
 | [`embedded`] | a node in a program that keeps its own `main`, store and data |
 | [`raft_core::guide`] | the engine's guarantees, recipes, and how to change your types |
 
@@ -66,7 +66,9 @@ The repository also has these:
 
 | subject | path |
 |---|---|
-| the runbook: changing members, restoring, and failures | `docs/operating/runbook.md` |
+| the runbook: changes of members, and failures | `docs/operating/runbook.md` |
+| the metrics of a node | `docs/operating/metrics.md` |
+| backups of Telegraph's managers | `docs/server/backups.md` |
 | upgrades and rollback | `docs/operating/upgrading.md` |
 | Kubernetes manifests and alert rules | `deploy/kubernetes` |
 | the example of [`embedded`] | `raft-core/host/examples/ledger` |
@@ -107,8 +109,11 @@ mod tokens;
 // first definition of a label wins, so in rustdoc the definitions below replace them. Only rustdoc
 // reads the guides, because `cargo vendor` copies nothing outside the crate for a git dependency.
 
-/// [backup-forms]: raft_core::guide::operations#backup-restore-and-loss-of-quorum
-/// [runbook]: crate#other-documents
+/// [kubernetes]: crate#other-documents
+/// [managers]: crate#other-documents
+/// [metrics]: crate#other-documents
+/// [recover]: crate#other-documents
+/// [starting]: crate#other-documents
 ///
 #[cfg_attr(doc, doc = include_str!("../../../docs/operating/backups.md"))]
 pub mod backups {}
