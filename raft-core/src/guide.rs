@@ -15,8 +15,9 @@
 //!
 //! # Other documents
 //!
-//! The repository has the runbook in `docs/operating/runbook.md`, the upgrade notes in
-//! `docs/operating/upgrading.md`, and the guide to tables on disk in `docs/library/tables.md`.
+//! The repository has the runbook in `docs/operating/runbook.md`, the steps of a restore in
+//! `docs/operating/backups.md`, the upgrade notes in `docs/operating/upgrading.md`, and the guide
+//! to tables on disk in `docs/library/tables.md`.
 
 // Only rustdoc reads the pages, because they lie outside the crate, and `cargo vendor` does not
 // copy them for a git dependency. So the compiler sees some of these modules without documentation.
@@ -65,9 +66,11 @@ pub mod guarantees {}
 #[cfg_attr(doc, doc = include_str!("../../docs/internals/tour.md"))]
 pub mod tour {}
 
+/// [Config::snapshot_after_entries]: crate::Config::snapshot_after_entries
 /// [Node::set_leader_priority]: crate::Node::set_leader_priority
 /// [NodeBuilder::leader_priority]: crate::NodeBuilder::leader_priority
 /// [adding-a-field-such-as-created_at]: crate::guide::evolution#adding-a-field-such-as-created_at
+/// [backups]: crate::guide#other-documents
 /// [evolution]: crate::guide::evolution
 /// [if-a-build-is-refused]: crate::guide::evolution#if-a-build-is-refused
 /// [rights]: crate::guide::cluster#certificates
