@@ -167,7 +167,7 @@ stage_fuzzer() {
 
 stage_bench_programs() {
   need_compiler
-  cargo test --locked --bin={abuse,compare,plot,scale}
+  cargo test --locked --bin={abuse,compare,scale}
   # Alone, as the README has it: in the workspace, other packages could supply a missing feature.
   cargo check --locked -p raft-core-benches --bench replication-only
 }

@@ -1,12 +1,9 @@
-//! Figures by size: as a table, and as a plot.
+//! Figures by size, as a table.
 
 use std::collections::BTreeMap;
-use std::error::Error;
 use std::io::{self, Write};
-use std::path::Path;
 use std::time::Instant;
 
-use plotters::prelude::*;
 use telegraph_benches::{Usage, bytes_fetched, bytes_read, median};
 
 /// Measured values with their names, each of which ends in its unit.
@@ -69,36 +66,6 @@ impl Growth {
             writeln!(to, "| {name} |{cells}{} |", exponent.unwrap_or_default())?;
         }
         Ok(())
-    }
-
-    /// Draws the durations, with both axes logarithmic.
-    pub(crate) fn draw(&self, path: &Path) -> Result<(), Box<dyn Error>> {
-        let sizes = || self.0.keys().map(|accounts| *accounts as f64);
-        let sizes = sizes().fold(f64::MAX, f64::min)..sizes().fold(0.0, f64::max);
-        let canvas = SVGBackend::new(path, (900, 560)).into_drawing_area();
-        canvas.fill(&WHITE)?;
-        let mut chart = ChartBuilder::on(&canvas)
-            .margin(30)
-            .set_label_area_size(LabelAreaPosition::Left, 60)
-            .set_label_area_size(LabelAreaPosition::Bottom, 40)
-            .build_cartesian_2d(sizes.clone().log_scale(), (0.005..500.0).log_scale())?;
-        chart.configure_mesh().max_light_lines(0).x_desc("accounts").y_desc("seconds").draw()?;
-        let linear = vec![(sizes.start, 0.005), (sizes.end, 0.005 * sizes.end / sizes.start)];
-        let times =
-            self.curves().filter_map(|(name, curve)| Some((name.strip_suffix(", s")?, curve)));
-        let (orange, brown, grey) =
-            (RGBColor(255, 140, 0), RGBColor(140, 80, 20), RGBColor(128, 128, 128));
-        let colours = [BLUE, RED, GREEN, MAGENTA, CYAN, orange, brown, grey].into_iter().cycle();
-        for ((name, curve), colour) in
-            times.zip(colours).chain([(("linear growth", linear), BLACK)])
-        {
-            let style = colour.stroke_width(2);
-            let line = chart.draw_series(LineSeries::new(curve, style))?;
-            line.label(name).legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], style));
-        }
-        let mut legend = chart.configure_series_labels();
-        legend.position(SeriesLabelPosition::UpperLeft).background_style(WHITE).draw()?;
-        Ok(canvas.present()?)
     }
 
     fn curves(&self) -> impl Iterator<Item = (&str, Curve)> {

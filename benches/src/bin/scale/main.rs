@@ -3,8 +3,8 @@
 //!
 //! For each of five sizes, `accounts.rs` fills a member, writes its snapshot and lets an empty node
 //! join. A new process then restarts the member (`restart.rs`), so that its memory is its own.
-//! `log.rs` opens a log with ten entries for each account. `growth.rs` prints and draws the
-//! results. `typed.rs` measures snapshots of a large typed state instead.
+//! `log.rs` opens a log with ten entries for each account. `growth.rs` prints the results.
+//! `typed.rs` measures snapshots of a large typed state instead.
 
 mod accounts;
 mod growth;
@@ -14,7 +14,6 @@ mod typed;
 
 use std::error::Error;
 use std::io::{self, Write as _};
-use std::path::PathBuf;
 
 use clap::Parser;
 
@@ -42,13 +41,10 @@ struct Options {
     /// Measure only snapshots, a new member and restarts, at the largest size and a tenth of it.
     #[arg(long, conflicts_with_all = ["only_log", "typed"])]
     only_recovery: bool,
-    /// Draw the results into this SVG file.
-    #[arg(long, value_name = "FILE")]
-    svg: Option<PathBuf>,
     /// Measure only writes during snapshots of typed states of these sizes, one for each round.
     #[arg(long, value_name = "MIB", value_delimiter = ',')]
     #[arg(value_parser = clap::value_parser!(u64).range(1..1 << 20))]
-    #[arg(conflicts_with_all = ["accounts", "only_log", "svg"])]
+    #[arg(conflicts_with_all = ["accounts", "only_log"])]
     typed: Vec<u64>,
     /// Let one member of `--typed` write its snapshots at a time, with the machine to itself.
     #[arg(long, requires = "typed")]
@@ -91,6 +87,5 @@ async fn main() -> Result<(), Box<dyn Error>> {
             growth.add(accounts, figures);
         }
     }
-    growth.print(&mut io::stdout().lock())?;
-    options.svg.map_or(Ok(()), |path| growth.draw(&path))
+    Ok(growth.print(&mut io::stdout().lock())?)
 }
