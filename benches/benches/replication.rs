@@ -1,7 +1,7 @@
 //! Speed at which commands become durable on a quorum. One parameter is varied at a time; the
 //! others are three members, 256 commands in progress, 256 bytes each, on disk, over TLS.
 //!
-//! Each case starts its own cluster when criterion first runs it. `docs/contributing/benchmarks.md`
+//! Each case starts its own cluster when criterion first runs it. `docs/internals/benchmarks.md`
 //! explains the columns of the summary.
 //!
 //! With `KEYS_SECONDS=180`, only `propose_once` is measured, for about that long and with a table

@@ -20,7 +20,7 @@ if [[ ! -d $(rustc --print target-libdir --target "$target") ]]; then
   options+=(-Zbuild-std)
 fi
 cargo build "${options[@]}" --workspace --lib --bins --example seats \
-  --exclude=telegraph-{benches,compatibility,features,system-tests} --exclude=raft-core-{benches,sim}
+  --exclude=telegraph-{benches,compatibility,features,system-tests} --exclude=raft-core-{benches,headline,sim}
 for program in telegraph telegraph-manager telegraph-relay; do
   "${qemu[@]}" "$built/$program" --version
 done

@@ -19,7 +19,7 @@ macos() {
   # That of SQLite, which the example of raft-core-sqlite bundles, also writes Rust, so it cannot be replaced.
   crypto=target.$target.aws_lc_$(cargo pkgid aws-lc-sys | sed 's/.*@//; s/\./_/g')
   cargo check --locked --keep-going --target "$target" --workspace --lib --bins --examples \
-    --exclude=telegraph-{benches,compatibility,features,system-tests} --exclude=raft-core-{sim,sqlite} \
+    --exclude=telegraph-{benches,compatibility,features,system-tests} --exclude=raft-core-{headline,sim,sqlite} \
     --config "$crypto.rustc-cfg=['universal', 'aws_lc_has_native_private_seed']" \
     --config "$crypto.include=''" --config "target.$target.mimalloc.include_dir=''"
 }

@@ -12,12 +12,15 @@
 //!    criterion's warm-up ([`Samples`]).
 //! 5. A [`Summary`] prints both side by side.
 //!
+//! The resource [`Usage`] (`usage.rs`) of a process is read from the kernel.
+//!
 //! Members in one process share processors and one disk, so the figures compare versions of this
 //! code on one machine and do not predict the performance of three.
 
 mod cluster;
 mod disk;
 mod figures;
+mod usage;
 
 use mimalloc::MiMalloc;
 
@@ -32,6 +35,7 @@ pub use figures::median::median;
 pub use figures::samples::{SAMPLES, Samples, is_measured};
 pub use figures::summary::{Bound, Summary};
 pub use figures::timings::{Timings, at_once};
+pub use usage::{Usage, anonymous_bytes, bytes_fetched, bytes_read, forget_peak};
 
 /// Allocator of the managers, used by all benches and programs here.
 #[global_allocator]

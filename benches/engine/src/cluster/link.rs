@@ -29,7 +29,12 @@ pub struct Link {
 impl Link {
     /// Listens on a free port. Each byte arrives after half of `round_trip`, in both directions.
     pub fn to(target: SocketAddr, round_trip: Duration) -> io::Result<Link> {
-        let (listener, alive) = (TcpListener::bind("127.0.0.1:0")?, Arc::new(()));
+        Link::at(SocketAddr::from(([127, 0, 0, 1], 0)), target, round_trip)
+    }
+
+    /// Works like [`Link::to`], and listens at this address.
+    pub fn at(address: SocketAddr, target: SocketAddr, round_trip: Duration) -> io::Result<Link> {
+        let (listener, alive) = (TcpListener::bind(address)?, Arc::new(()));
         let (address, link) = (listener.local_addr()?, Arc::downgrade(&alive));
         let join = move |near: TcpStream| {
             let far = TcpStream::connect(target)?;

@@ -1,5 +1,5 @@
 //! Attacks by strangers on managers and users, replayed within bounds on loopback, and their effect
-//! on honest members, users and clients. `docs/contributing/benchmarks.md` lists the attacks.
+//! on honest members, users and clients. `docs/internals/benchmarks.md` lists the attacks.
 //!
 //! # The life of an attack
 //!

@@ -1,4 +1,4 @@
-//! Cost of the key log and the roster. `docs/contributing/benchmarks.md` explains the figures.
+//! Cost of the key log and the roster. `docs/internals/benchmarks.md` explains the figures.
 //!
 //! Two clusters start from the same accounts (`site.rs`), and one of them finishes its upgrade.
 //! They take turns at first contacts (`contacts.rs`), and then at registrations. `--downloaded`

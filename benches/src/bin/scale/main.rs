@@ -1,5 +1,5 @@
 //! Growth of time, memory and disk space with the size of the state.
-//! `docs/contributing/benchmarks.md` explains the figures.
+//! `docs/internals/benchmarks.md` explains the figures.
 //!
 //! For each of five sizes, `accounts.rs` fills a member, writes its snapshot and lets an empty node
 //! join. A new process then restarts the member (`restart.rs`), so that its memory is its own.

@@ -197,9 +197,9 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "telegraph-benches",
-        uses: "raft-core raft-core-client raft-core-net raft-core-base identity-store \
-               peer-messaging telegraph-proto telegraph-service telegraph-sdk telegraph-circuit \
-               telegraph-relay raft-core-host raft-core-redb raft-core-benches",
+        uses: "raft-core raft-core-net raft-core-base identity-store peer-messaging \
+               telegraph-proto telegraph-service telegraph-sdk telegraph-circuit telegraph-relay \
+               raft-core-benches",
         not_itself: "openraft sled redb",
         not_at_all: "",
     },
@@ -208,6 +208,13 @@ const RULES: &[Rule] = &[
         uses: "raft-core telegraph-proto telegraph-test-support",
         not_itself: "openraft",
         not_at_all: "peer-messaging identity-store sled redb reqwest",
+    },
+    Rule {
+        name: "raft-core-headline",
+        uses: "raft-core raft-core-client raft-core-host raft-core-redb raft-core-benches \
+               telegraph-test-support",
+        not_itself: "openraft redb",
+        not_at_all: "peer-messaging identity-store sled",
     },
 ];
 

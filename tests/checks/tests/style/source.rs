@@ -52,6 +52,7 @@ impl Source {
         parts.any(|part| matches!(part, "tests" | "tests.rs" | "benches"))
             && !self.path.starts_with("benches/src/")
             && !self.path.starts_with("benches/engine/src/")
+            && !self.path.starts_with("benches/headline/src/")
     }
 
     pub(crate) fn violation(&self, line: usize, what: impl Into<String>) -> Violation {

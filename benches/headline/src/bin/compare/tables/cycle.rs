@@ -3,19 +3,22 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use telegraph_benches::{Usage, anonymous_bytes, forget_peak};
+use raft_core_benches::{Usage, anonymous_bytes, forget_peak};
 use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
 use crate::cluster::{Cluster, settle};
 use crate::disk;
 use crate::figures::Row;
-use crate::keys::Keys;
+use crate::keys::{Keys, PAIR_BYTES};
 use crate::load::{self, Load};
 use crate::system::Program;
 
 /// Pause between two looks at the memory, and between two writes that look for a stall.
 const PAUSE: Duration = Duration::from_millis(200);
+
+/// Longest load on etcd: the time between two of its compactions in production.
+const COMPACTION_PERIOD: Duration = Duration::from_secs(300);
 
 /// Makes `writes` writes, has the members finish what they deferred, and adds the figures of all
 /// that to `row`.
@@ -59,7 +62,9 @@ async fn run(
     let before = Usage::of(&members)?;
     let generator_before = Usage::of(&generator)?;
 
-    let mut measured = load::run_calls(&client, keys, load, writes).await?;
+    let is_etcd = cluster.ways().program == Program::Etcd;
+    let limit = if is_etcd { COMPACTION_PERIOD } else { Duration::MAX };
+    let mut measured = load::run_calls(&client, keys, load, writes, limit).await?;
     let loaded = Usage::of(&members)?;
     measured.generator_cpu_s = Usage::of(&generator)?.cpu_s - generator_before.cpu_s;
 
@@ -70,7 +75,7 @@ async fn run(
     let after = Usage::of(&members)?;
     let written = disk_before.zip(disk::written_bytes()?).map(|(from, to)| to.saturating_sub(from));
 
-    let user_bytes = measured.writes as f64 * client.bytes_a_write() as f64;
+    let user_bytes = measured.writes as f64 * PAIR_BYTES as f64;
     measured.disk_bytes_per_user_byte = written.map(|bytes| bytes as f64 / user_bytes);
     measured.cpu_s = after.cpu_s - before.cpu_s;
     measured.peak_bytes = after.peak_bytes;
@@ -78,6 +83,7 @@ async fn run(
     // Deferred work counts by its CPU time, because its duration is mostly deliberate pauses.
     let under_load = loaded.cpu_s - before.cpu_s + measured.generator_cpu_s;
     measured.ops_per_s *= under_load / (measured.cpu_s + measured.generator_cpu_s);
+    measured.max_us = measured.max_us.max(stall.as_secs_f64() * 1e6);
     let stall_ms = Some(stall.as_secs_f64() * 1e3);
     Ok(Row { seen_ops_per_s, stall_ms, lead_before, lead_after, ..row.with(measured) })
 }

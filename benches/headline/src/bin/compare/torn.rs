@@ -2,20 +2,23 @@
 
 use std::time::Duration;
 
-use telegraph_benches::signal;
+use futures_util::future::BoxFuture;
+use raft_core_headline::in_turn;
+use telegraph_test_support::signal;
 use tokio::time::{Instant, sleep};
 
-use crate::client::{Client, Mix, found};
+use crate::client::{Interface, Mix};
 use crate::cluster::{Cluster, Setup};
 use crate::figures::Row;
-use crate::keys::{Draw, Keys, key};
+use crate::keys::{Keys, key};
 use crate::options::Part;
 use crate::report::{Report, progress};
-use crate::system::{Layout, Program, in_turn};
+use crate::system::{Layout, Program};
+use crate::ways::{MEMBERS, Ways};
 use crate::{load, probe};
 
-/// Number of writes before a kill, so that only the effect of the kill is measured.
-const SETTLING_WRITES: u64 = 50;
+/// Number of writes through each member before a kill, so that only the kill's effect is measured.
+const SETTLING_WRITES: usize = 20;
 /// Pause after the restart of a member.
 const SETTLING: Duration = Duration::from_millis(300);
 
@@ -32,11 +35,11 @@ pub(crate) async fn kills(setup: &Setup, part: Part, report: &mut Report) -> any
     for (round, kills) in (1..).zip(setup.plan.kills_of_rounds()) {
         for program in in_turn(Program::BOTH, round) {
             let mut cluster = Cluster::start(setup, program, EQUAL_TIMERS).await?;
-            let client = cluster.ways().roaming_client().await?;
+            // The reads need their key.
+            load::fill(&cluster.client().await?, &setup.keys, 1, Mix::Writes).await?;
             for kill in before + 1..=before + kills {
-                let taken =
-                    fail_over(&mut cluster, &client, &setup.keys, part, kill.into()).await?;
-                progress(&format!("{workload} {kill:2}, {program:10} {taken:>9.1?}"));
+                let taken = fail_over(&mut cluster, &setup.keys, part).await?;
+                progress(&format!("{workload} {kill:2}, {program:14} {taken:>9.1?}"));
                 report.rows.push(timed(program, workload, round, taken));
             }
         }
@@ -61,7 +64,7 @@ pub(crate) async fn pauses(setup: &Setup, report: &mut Report) -> anyhow::Result
                 sleep(SETTLING).await;
                 elections += f64::from(cluster.lead().await? != before);
             }
-            progress(&format!("pauses {round}, {program:10} {elections} elections"));
+            progress(&format!("pauses {round}, {program:14} {elections} elections"));
             let row = Row::new(program, "pause", 1, round);
             report.rows.push(Row { elections: Some(elections), ..row });
         }
@@ -82,9 +85,9 @@ pub(crate) async fn restarts(setup: &Setup, report: &mut Report) -> anyhow::Resu
             // other system's turn may have displaced them.
             cluster.start_all()?;
             cluster.ready().await?;
-            let (read, write) = come_back(cluster, &setup.keys, u64::from(round)).await?;
+            let (read, write) = come_back(cluster, &setup.keys).await?;
             cluster.stop_all().await?;
-            progress(&format!("restart {round}, {program:10} read {read:.1?} write {write:.1?}"));
+            progress(&format!("restart {round}, {program:14} read {read:.1?} write {write:.1?}"));
             report.rows.push(timed(program, "restart, read", round, read));
             report.rows.push(timed(program, "restart, write", round, write));
         }
@@ -106,43 +109,39 @@ async fn fill(setup: &Setup, program: Program) -> anyhow::Result<Cluster> {
     drop(client);
     cluster.ready().await?;
     let entries = setup.plan.entries;
-    progress(&format!("filled  {program:10} {entries} in {:.1?}", started.elapsed()));
+    progress(&format!("filled  {program:14} {entries} in {:.1?}", started.elapsed()));
     cluster.stop_all().await?;
     Ok(cluster)
 }
 
 /// Measures the time from the kill of the leader to the next acknowledged write, or from its
 /// suspension to the next linearizable read.
-async fn fail_over(
-    cluster: &mut Cluster,
-    client: &Client,
-    keys: &Keys,
-    part: Part,
-    number: u64,
-) -> anyhow::Result<Duration> {
-    let mut draw = keys.draw(number, 0);
-    // The first call may find that the connection to the previous leader is dead.
-    probe::first(Instant::now(), |turn| put(client, keys.draw(number, turn as u32), turn)).await?;
-    for turn in 0..SETTLING_WRITES {
-        client.put(turn as usize, draw.key(), draw.value()).await?;
+async fn fail_over(cluster: &mut Cluster, keys: &Keys, part: Part) -> anyhow::Result<Duration> {
+    let ways = cluster.ways().clone();
+    let mut draw = keys.draw(0, 0);
+    for member in 0..MEMBERS {
+        // A member that has just returned may refuse the first call.
+        probe::first(Instant::now(), |_| attempt(&ways, keys, member, Mix::Writes)).await?;
+        let client = ways.client(member, Interface::Usual).await?;
+        for _ in 0..SETTLING_WRITES {
+            client.put(0, draw.key(), draw.value()).await?;
+        }
     }
+
     let leader = cluster.ready().await?;
+    let survivor = |turn: usize| (leader + 1 + turn % 2) % MEMBERS;
     let taken = if part == Part::Freeze {
         signal("STOP", cluster.processes()[leader])?;
-        // Each attempt has a connection of its own, which cannot be stuck at the leader.
-        let (ways, frozen) = (cluster.ways().clone(), Instant::now());
-        let read = |turn: usize| {
-            let ways = ways.clone();
-            async move { ways.get_once(leader + 1 + turn % 2, &key(0)).await.map(drop) }
-        };
-        let taken = probe::first(frozen, read).await;
+        let read = |turn| attempt(&ways, keys, survivor(turn), Mix::Reads);
+        let taken = probe::first(Instant::now(), read).await;
         cluster.kill_member(leader);
         taken?
     } else {
         let killed = Instant::now();
         cluster.kill_member(leader);
-        probe::first(killed, |turn| put(client, keys.draw(number, turn as u32), turn)).await?
+        probe::first(killed, |turn| attempt(&ways, keys, survivor(turn), Mix::Writes)).await?
     };
+
     cluster.start_member(leader)?;
     cluster.ready().await?;
     sleep(SETTLING).await;
@@ -151,32 +150,34 @@ async fn fail_over(
 
 /// Measures the time from the start of all members, after an orderly stop, to the first read and
 /// the first write.
-async fn come_back(
-    cluster: &mut Cluster,
-    keys: &Keys,
-    number: u64,
-) -> anyhow::Result<(Duration, Duration)> {
-    // The client is created before the restart and does not know the leader.
-    let client = cluster.ways().roaming_client().await?;
+async fn come_back(cluster: &mut Cluster, keys: &Keys) -> anyhow::Result<(Duration, Duration)> {
     let ways = cluster.ways().clone();
     cluster.stop_all().await?;
+
     let started = Instant::now();
     cluster.start_all()?;
-    let read = probe::first(started, |turn| {
-        let ways = ways.clone();
-        async move { found(ways.get_once(turn, &key(0)).await?) }
-    });
-    let write = probe::first(started, |turn| put(&client, keys.draw(number, turn as u32), turn));
+    let read = probe::first(started, |turn| attempt(&ways, keys, turn % MEMBERS, Mix::Reads));
+    let write = probe::first(started, |turn| attempt(&ways, keys, turn % MEMBERS, Mix::Writes));
     let times = tokio::try_join!(read, write)?;
     cluster.ready().await?;
     Ok(times)
 }
 
-fn put(
-    client: &Client,
-    mut draw: Draw,
-    turn: usize,
-) -> impl Future<Output = anyhow::Result<()>> + Send + 'static {
-    let client = client.clone();
-    async move { client.put(turn, draw.key(), draw.value()).await }
+/// Reads or writes the first key at a member. It opens a connection of its own, so that it cannot
+/// be stuck behind an earlier attempt.
+fn attempt(
+    ways: &Ways,
+    keys: &Keys,
+    member: usize,
+    mix: Mix,
+) -> BoxFuture<'static, anyhow::Result<()>> {
+    let ways = ways.clone();
+    let value = keys.draw(0, 0).value();
+    Box::pin(async move {
+        let client = ways.client(member, Interface::Usual).await?;
+        match mix {
+            Mix::Reads => client.get(0, key(0)).await,
+            _ => client.put(0, key(0), value).await,
+        }
+    })
 }

@@ -1,34 +1,30 @@
 //! Comparison of services on raft-core with etcd: the same load on three processes of each, in
-//! turn. `docs/contributing/benchmarks.md` explains the figures.
+//! turn. `docs/internals/benchmarks.md` explains the figures.
 //!
 //! # The life of a comparison
 //!
-//! 1. `options.rs` determines the extent of the measurements, `kv_service.rs` builds our side, and
-//!    `etcd.rs` checks that the other side is installed.
-//! 2. Each part (`parts.rs`) starts and fills a cluster (`cluster.rs`) of etcd, and one of the
-//!    example kv_service or of a hosted service (`hosted.rs`).
+//! 1. `options.rs` determines the extent of the measurements, and `etcd.rs` checks that the other
+//!    side is installed.
+//! 2. Each part (`parts.rs`) starts and fills a cluster (`cluster.rs`) of etcd, and one of a hosted
+//!    service (`hosted.rs`).
 //! 3. The two take turns (`pair.rs`) under each load (`load.rs`), and are observed from outside
 //!    (`disk.rs`, `trace.rs`).
 //! 4. Then leaders are killed and all members restarted, alternating between both systems
 //!    (`torn.rs`, `probe.rs`).
-//! 5. `tables.rs` measures a large state on disk, with several settings of ours.
+//! 5. `tables.rs` measures a large state on disk.
 //! 6. `figures.rs` compares the results round by round, and `report.rs` prints them.
 
+mod circumstances;
 mod client;
 mod cluster;
-#[path = "../../../../raft-core/examples/kv_service/command.rs"]
-#[allow(dead_code, reason = "nothing is deleted here, and no change is read")]
-mod command;
 mod credentials;
 mod disk;
-mod embedded;
 mod etcd;
 mod figures;
 mod gateway;
 mod host;
 mod hosted;
 mod keys;
-mod kv_service;
 mod load;
 mod options;
 mod pair;
@@ -42,7 +38,6 @@ mod trace;
 mod ways;
 
 use std::io;
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -70,19 +65,12 @@ fn compare() -> anyhow::Result<()> {
         report::progress("this etcd is slow under TLS; get a newer one with benches/get-etcd.sh");
     }
     let plan = options.plan();
-    plan.tables.check()?;
-    let kv_service = match &options.kv_service {
-        Some(program) => program.clone(),
-        None if plan.parts == [Part::Tables] => PathBuf::new(),
-        None => kv_service::build()?,
-    };
-    let data = telegraph_benches::data_folder(options.data.clone())?;
+    let data = std::path::absolute(raft_core_benches::data_folder(options.data.clone())?)?;
     let directory = tempfile::Builder::new().prefix("compare-").tempdir_in(data)?;
     let credentials = Credentials::make(directory.path())?;
     let about = options.circumstances(etcd, &plan);
     let setup = Setup {
         etcd: options.etcd.clone(),
-        kv_service,
         directory: directory.path().to_owned(),
         credentials,
         connections: options.connections as usize,
@@ -101,7 +89,7 @@ fn compare() -> anyhow::Result<()> {
         // An early end drops the current measurement and thereby kills its processes.
         let mut terminated = signal(SignalKind::terminate())?;
         tokio::select! {
-            measured = measure(&setup, &mut report) => measured,
+            measured = Box::pin(measure(&setup, &mut report)) => measured,
             _ = tokio::signal::ctrl_c() => anyhow::bail!("interrupted"),
             _ = terminated.recv() => anyhow::bail!("terminated"),
         }
@@ -117,13 +105,13 @@ async fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let plan = &setup.plan;
     Box::pin(parts::measure(setup, report)).await?;
     for part in [Part::Failover, Part::Freeze].into_iter().filter(|part| plan.has(*part)) {
-        torn::kills(setup, part, report).await?;
+        Box::pin(torn::kills(setup, part, report)).await?;
     }
     if plan.has(Part::Pause) {
-        torn::pauses(setup, report).await?;
+        Box::pin(torn::pauses(setup, report)).await?;
     }
     if plan.has(Part::Restart) {
-        torn::restarts(setup, report).await?;
+        Box::pin(torn::restarts(setup, report)).await?;
     }
     if plan.has(Part::Tables) {
         Box::pin(tables::measure(setup, report)).await?;

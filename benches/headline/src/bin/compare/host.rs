@@ -1,49 +1,62 @@
 //! Start of the hosted service's members, and typed calls to them.
 
 use std::ffi::OsString;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::bail;
 use bytes::Bytes;
-use raft_core_client::TypedClient;
+use raft_core_client::discovery::Discovery;
 use raft_core_client::query::{QueryClient, ReadLevel};
+use raft_core_client::{ClientConfig, TypedClient};
 
 use crate::credentials::Credentials;
 use crate::hosted::{Command, Found, ON_TABLES, Query, Reply};
-use crate::system::Address;
+use crate::system::{Address, Layout};
 
 /// Timeout of a call, longer than a scan of all rows.
 const TIMEOUT: Duration = Duration::from_secs(300);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns the arguments of member `index`. The limits are raised because all callers have one
-/// address, and may each send thousands of idempotency keys. Like etcd, it checks no tokens.
+/// Returns the arguments of member `index`. It admits more requests than by default, because all
+/// callers have one address.
 pub(crate) fn arguments(
     kind: &str,
     index: usize,
     all: &[Address],
     directory: &Path,
-    Credentials { ca, cert, key, .. }: &Credentials,
+    Credentials { ca, cert, key, tokens, .. }: &Credentials,
+    layout: Layout,
 ) -> Vec<OsString> {
-    let Address { peer, http, .. } = &all[index];
-    let ip = peer.rsplit_once(':').map_or(&**peer, |(ip, _)| ip);
-    let peers = Vec::from_iter(all.iter().map(|it| it.peer.as_str())).join(",");
-    let limits = match kind {
-        // The request for a snapshot waits until it is written.
-        ON_TABLES => "--request-timeout 15m",
-        _ => "--idempotency-keys 4000000 --idempotency-ttl 1m",
-    };
-    let words = format!(
-        "{kind} serve --name member-{index} --advertise {ip} --raft-listen {peer} --rest-listen \
-         {http} --bootstrap-expect {} --discovery-host {peers} --no-auth --max-requests 32768 \
-         {limits} --stop-wait 0s",
+    let Address { peer, http, advertised, .. } = all[index];
+    let peers = Vec::from_iter(all.iter().map(|it| it.advertised.to_string())).join(",");
+    let mut words = format!(
+        "{kind} serve --name member-{index} --advertise {} --raft-listen {peer} --rest-listen \
+         {http} --bootstrap-expect {} --discovery-host {peers} --max-requests 4096 --stop-wait 0s",
+        advertised.ip(),
         all.len()
     );
-    let paths = [("--data-dir", directory), ("--ca", ca), ("--cert", cert), ("--key", key)];
+    if layout.many_keys {
+        words += " --idempotency-keys 4000000 --idempotency-ttl 1m";
+    }
+    if kind == ON_TABLES {
+        // The request for a snapshot waits until it is written.
+        words += " --request-timeout 15m";
+    }
+
+    let paths = [
+        ("--data-dir", directory),
+        ("--ca", ca),
+        ("--cert", cert),
+        ("--key", key),
+        ("--tokens", tokens),
+    ];
     let paths = paths.into_iter().flat_map(|(flag, path)| [flag.into(), path.into()]);
     words.split(' ').map(OsString::from).chain(paths).collect()
 }
 
+/// A client at the port of the members. A host admits it only with a member's certificate.
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     commands: TypedClient<Command, Reply>,
@@ -51,11 +64,20 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(client: raft_core_client::Client) -> Client {
-        Client {
+    pub(crate) async fn connect(
+        member: SocketAddr,
+        credentials: &Credentials,
+    ) -> anyhow::Result<Client> {
+        let config = ClientConfig {
+            discovery: Discovery::fixed([member.to_string()]),
+            tls: Some(credentials.tls.clone()),
+            ..ClientConfig::default()
+        };
+        let client = Box::pin(raft_core_client::Client::connect(config, CONNECT_TIMEOUT)).await?;
+        Ok(Client {
             queries: QueryClient::new(client.clone()),
             commands: TypedClient::new(client, |_| 1),
-        }
+        })
     }
 
     pub(crate) async fn put(&self, key: String, value: &[u8]) -> anyhow::Result<()> {

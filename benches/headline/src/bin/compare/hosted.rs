@@ -13,7 +13,9 @@ use raft_core_host::{Host, HostBuilder, Service};
 use raft_core_redb::{MachineError, RedbMachine, RedbQueries, Table};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use telegraph_service::certs::SERVER_NAME;
+
+/// Name of the service, which its certificates contain.
+pub(crate) const NAME: &str = "pairs";
 
 pub(crate) const IN_MEMORY: &str = "member-in-memory";
 pub(crate) const ON_TABLES: &str = "member-on-tables";
@@ -127,10 +129,9 @@ impl RedbQueries for OnTables {
 
 /// Runs a member if the arguments of the process ask for one.
 pub(crate) fn run_if_asked() -> Option<ExitCode> {
-    // A host expects its own name in the certificates.
     match std::env::args_os().nth(1)?.to_str()? {
-        IN_MEMORY => Some(run(Host::memory::<InMemory>(SERVER_NAME))),
-        ON_TABLES => Some(run(Host::tables::<OnTables>(SERVER_NAME))),
+        IN_MEMORY => Some(run(Host::memory::<InMemory>(NAME))),
+        ON_TABLES => Some(run(Host::tables::<OnTables>(NAME))),
         _ => None,
     }
 }

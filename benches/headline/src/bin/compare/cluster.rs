@@ -8,12 +8,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use raft_core_benches::{Link, Usage};
 use rustix::fs::{Advice, fadvise};
-use telegraph_benches::{Link, Process, Usage, signal};
+use telegraph_test_support::{Process, signal};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::client::Client;
+use crate::client::{Client, Interface};
 use crate::credentials::Credentials;
 use crate::etcd;
 use crate::figures::Row;
@@ -50,11 +51,10 @@ const SLOW_SYNCS: &str = "strace -D -f --seccomp-bpf -o /dev/null \
 #[derive(Debug)]
 pub(crate) struct Setup {
     pub(crate) etcd: PathBuf,
-    pub(crate) kv_service: PathBuf,
     /// Parent directory of all data.
     pub(crate) directory: PathBuf,
     pub(crate) credentials: Credentials,
-    /// Number of connections shared by the callers of a load client.
+    /// Number of connections of a shared client of etcd.
     pub(crate) connections: usize,
     pub(crate) plan: Plan,
     pub(crate) keys: Keys,
@@ -89,8 +89,6 @@ impl Cluster {
         let _links = ways.move_apart()?;
         let path = match program {
             Program::Etcd => &setup.etcd,
-            Program::KvService => &setup.kv_service,
-            Program::Baseline => setup.plan.tables.baseline.as_ref().context("no --baseline")?,
             _ => &std::env::current_exe()?,
         };
         let member = |index: usize| {
@@ -132,6 +130,11 @@ impl Cluster {
         self.members[index].kill();
     }
 
+    /// Kills all members. Each of them must be running.
+    pub(crate) fn kill_all(&mut self) {
+        self.members.iter_mut().for_each(Process::kill);
+    }
+
     /// Kills a follower and deletes its data. Returns the index at which a new member can start.
     pub(crate) async fn discard_follower(&mut self, setup: &Setup) -> anyhow::Result<usize> {
         let leader = self.ready().await?;
@@ -168,14 +171,21 @@ impl Cluster {
             self.ways.program, load.clients, measured.ops_per_s, measured.p99_us
         ));
         let row = Row::new(self.ways.program, workload, load.clients, round).with(measured);
-        Ok(Row { tls: self.ways.layout.tls, lead_before, lead_after, ..row })
+        let snapshots = (load.snapshots > 0).then_some(load.snapshots);
+        Ok(Row { snapshots, lead_before, lead_after, ..row })
     }
 
     pub(crate) async fn run(&mut self, keys: &Keys, load: Load) -> anyhow::Result<Measured> {
         self.warm_page_cache()?;
         let leader = self.ready().await?;
-        let clients = self.ways.clients(leader, load.mix, load.clients).await?;
-        load::run(&clients, keys, &load, &self.processes()).await
+        let count = if load.interface == Interface::Shared { 1 } else { load.clients };
+        let mut clients = Vec::new();
+        for _ in 0..count {
+            clients.push(self.ways.client(leader, load.interface).await?);
+        }
+
+        let end = Box::pin(self.ways.wait_for_snapshots(load.snapshots));
+        load::run(&clients, keys, &load, &self.processes(), end).await
     }
 
     /// Returns the ids of the running processes.
@@ -187,7 +197,7 @@ impl Cluster {
     /// other system has its turn, although there is enough memory.
     pub(crate) fn warm_page_cache(&self) -> io::Result<()> {
         for member in (0..MEMBERS).map(|index| self.directory.path().join(index.to_string())) {
-            let paths = ["member/snap/db", "pairs.redb", "tables.redb"].map(|it| member.join(it));
+            let paths = ["member/snap/db", "tables.redb"].map(|it| member.join(it));
             for file in paths.iter().flat_map(File::open) {
                 // Read-ahead would create large folios, which slow down every small write.
                 fadvise(&file, 0, None, Advice::Random)?;
@@ -201,10 +211,10 @@ impl Cluster {
         &self.ways
     }
 
-    /// Creates a load client that sends all calls to the leader.
+    /// Creates a shared client that sends all calls to the leader.
     pub(crate) async fn client(&mut self) -> anyhow::Result<Client> {
         let leader = self.ready().await?;
-        self.ways.client(leader).await
+        self.ways.client(leader, Interface::Shared).await
     }
 
     /// Waits until all members are up, report the same leader and have applied the same entries.

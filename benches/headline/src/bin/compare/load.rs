@@ -6,13 +6,14 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use telegraph_benches::{Histogram, Machine, Usage, anonymous_bytes, forget_peak};
+use raft_core_benches::{Histogram, Usage, anonymous_bytes, forget_peak};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::client::{Client, Mix};
+use crate::circumstances::Machine;
+use crate::client::{Client, Interface, Mix};
 use crate::disk;
-use crate::keys::{Draw, Keys, key};
+use crate::keys::{Draw, Keys, PAIR_BYTES, key};
 use crate::options::Plan;
 
 /// Number of callers that fill a cluster: enough for the full speed of both systems.
@@ -32,24 +33,38 @@ static MEASUREMENTS: AtomicU64 = AtomicU64::new(0);
 /// Parameters of one measurement.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Load {
+    pub(crate) interface: Interface,
     pub(crate) mix: Mix,
     pub(crate) clients: u32,
     /// Duration of the load before the measurement.
     pub(crate) warming: Duration,
     pub(crate) window: Duration,
+    /// Number of snapshots of each of our members for which the load goes on after the window.
+    pub(crate) snapshots: u32,
     /// Calls per second that begin whether or not earlier ones have ended. It replaces `clients`.
     pub(crate) rate: Option<f64>,
 }
 
 impl Load {
+    /// Returns a load through one shared client.
     pub(crate) fn new(plan: &Plan, mix: Mix, clients: u32) -> Load {
-        Load { mix, clients, warming: plan.warming, window: plan.window, rate: None }
+        Load {
+            interface: Interface::Shared,
+            mix,
+            clients,
+            warming: plan.warming,
+            window: plan.window,
+            snapshots: 0,
+            rate: None,
+        }
     }
 }
 
 /// Results of a measurement.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Measured {
+    /// Duration of the measurement.
+    pub(crate) seconds: f64,
     pub(crate) operations: u64,
     pub(crate) writes: u64,
     /// Number of writes, including those before and after the measurement.
@@ -89,10 +104,11 @@ struct LoadCounts {
     failures: AtomicU64,
     first_failure: OnceLock<String>,
     from: Instant,
-    until: Instant,
+    /// It is set when the measurement ends.
+    until: OnceLock<Instant>,
 }
 
-/// Applies a load to a cluster and measures it.
+/// Applies a load to a cluster, and measures it for its window and then until `end` completes.
 ///
 /// # Errors
 ///
@@ -102,11 +118,12 @@ pub(crate) async fn run(
     keys: &Keys,
     load: &Load,
     processes: &[u32],
+    end: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<Measured> {
     let disk_before = disk::written_bytes()?;
     let from = Instant::now() + load.warming;
     let until = from + load.window;
-    let counts = Arc::new(LoadCounts::new(from, until));
+    let counts = Arc::new(LoadCounts::new(from));
     let mut callers = JoinSet::new();
     let number = MEASUREMENTS.fetch_add(1, Relaxed);
     if let Some(rate) = load.rate {
@@ -132,6 +149,8 @@ pub(crate) async fn run(
     let this = [std::process::id()];
     let (before, own_before) = (Usage::of(processes)?, Usage::of(&this)?);
     sleep_until(until).await;
+    end.await?;
+    counts.end();
     let (after, own_after) = (Usage::of(processes)?, Usage::of(&this)?);
     while let Some(ended) = callers.join_next().await {
         ended?;
@@ -140,7 +159,7 @@ pub(crate) async fn run(
     measured.cpu_s = after.cpu_s - before.cpu_s;
     measured.generator_cpu_s = own_after.cpu_s - own_before.cpu_s;
     if load.rate.is_some() {
-        let busy = (measured.cpu_s + measured.generator_cpu_s) / load.window.as_secs_f64();
+        let busy = (measured.cpu_s + measured.generator_cpu_s) / measured.seconds;
         measured.busy_cores = Some(busy);
         measured.is_saturated = busy > SATURATED_SHARE * Machine::here().processors as f64
             || measured.p50_us > BACKLOG_US;
@@ -152,7 +171,7 @@ pub(crate) async fn run(
     measured.writes *= in_a_call;
     measured.ops_per_s *= in_a_call as f64;
     measured.all_writes = counts.all_writes.load(Relaxed) * in_a_call;
-    let user_bytes = measured.all_writes as f64 * clients[0].bytes_a_write() as f64;
+    let user_bytes = measured.all_writes as f64 * PAIR_BYTES as f64;
     measured.disk_bytes_per_user_byte = disk_before
         .zip(disk::written_bytes()?)
         .filter(|_| user_bytes > 0.0)
@@ -160,16 +179,17 @@ pub(crate) async fn run(
     Ok(measured)
 }
 
-/// Makes a number of calls, however long they take, and measures only their rate and latency. A
-/// caller gives up after its third failure.
+/// Makes a number of calls, or as many as begin within `limit`, and measures only their rate and
+/// latency. A caller gives up after its third failure.
 pub(crate) async fn run_calls(
     client: &Client,
     keys: &Keys,
     load: &Load,
     calls: u64,
+    limit: Duration,
 ) -> anyhow::Result<Measured> {
     let from = Instant::now();
-    let counts = Arc::new(LoadCounts::new(from, from));
+    let counts = Arc::new(LoadCounts::new(from));
     let begun = Arc::new(AtomicU64::new(0));
     let number = MEASUREMENTS.fetch_add(1, Relaxed);
     let mix = load.mix;
@@ -181,11 +201,11 @@ pub(crate) async fn run_calls(
         let mut draw = keys.draw(number, caller);
         callers.spawn(async move {
             let mut failures = 0;
-            while failures < 3 && begun.fetch_add(1, Relaxed) < calls {
+            while failures < 3 && from.elapsed() < limit && begun.fetch_add(1, Relaxed) < calls {
                 let started = Instant::now();
                 let outcome = client.call(mix, caller as usize, &mut draw).await;
                 let has_failed = outcome.is_err();
-                counts.note_at(from, started, matches!(outcome, Ok(true)), outcome.map(drop));
+                counts.note(started, matches!(outcome, Ok(true)), outcome.map(drop));
                 if has_failed {
                     failures += 1;
                     sleep(AFTER_FAILURE).await;
@@ -195,17 +215,14 @@ pub(crate) async fn run_calls(
     }
     callers.join_all().await;
     let measured = counts.measured()?;
-    ensure!(begun.load(Relaxed) >= calls, "all callers gave up: {:?}", measured.first_failure);
-    let ops_per_s = measured.operations as f64 / from.elapsed().as_secs_f64();
-    Ok(Measured { ops_per_s, ..measured })
+    let is_complete = begun.load(Relaxed) >= calls || from.elapsed() >= limit;
+    ensure!(is_complete, "all callers gave up: {:?}", measured.first_failure);
+    Ok(measured)
 }
 
 async fn call(client: Client, mut draw: Draw, mix: Mix, turn: usize, counts: Arc<LoadCounts>) {
-    loop {
+    while counts.until.get().is_none() {
         let started = Instant::now();
-        if started >= counts.until {
-            return;
-        }
         let outcome = client.call(mix, turn, &mut draw).await;
         counts.note(started, matches!(outcome, Ok(true)), outcome.map(drop));
     }
@@ -235,7 +252,7 @@ async fn at_rate<F: Future<Output = ()> + Send + 'static>(
 }
 
 impl LoadCounts {
-    fn new(from: Instant, until: Instant) -> LoadCounts {
+    fn new(from: Instant) -> LoadCounts {
         LoadCounts {
             histogram: Histogram::default(),
             writes: AtomicU64::new(0),
@@ -243,8 +260,13 @@ impl LoadCounts {
             failures: AtomicU64::new(0),
             first_failure: OnceLock::new(),
             from,
-            until,
+            until: OnceLock::new(),
         }
+    }
+
+    /// Ends the measurement unless it has ended, and returns its duration.
+    fn end(&self) -> Duration {
+        *self.until.get_or_init(Instant::now) - self.from
     }
 
     /// Counts an operation if it ended within the measurement. An operation that started earlier
@@ -258,7 +280,7 @@ impl LoadCounts {
         if writes && outcome.is_ok() {
             self.all_writes.fetch_add(1, Relaxed);
         }
-        if at < self.from || at > self.until {
+        if at < self.from || self.until.get().is_some_and(|until| at > *until) {
             return;
         }
         match outcome {
@@ -274,6 +296,7 @@ impl LoadCounts {
     }
 
     fn measured(&self) -> anyhow::Result<Measured> {
+        let seconds = self.end().as_secs_f64();
         let operations = self.histogram.count();
         let us = |part| {
             let why = || self.first_failure.get().cloned().unwrap_or_default();
@@ -282,11 +305,12 @@ impl LoadCounts {
             anyhow::Ok(found.as_secs_f64() * 1e6)
         };
         Ok(Measured {
+            seconds,
             operations,
             writes: self.writes.load(Relaxed),
             failures: self.failures.load(Relaxed),
             first_failure: self.first_failure.get().cloned(),
-            ops_per_s: operations as f64 / (self.until - self.from).as_secs_f64(),
+            ops_per_s: operations as f64 / seconds,
             p50_us: us(0.5)?,
             p99_us: us(0.99)?,
             p999_us: us(0.999)?,
@@ -355,13 +379,14 @@ mod tests {
     #[tokio::test]
     async fn what_ends_outside_the_window_is_not_counted() {
         let from = Instant::now();
-        let over = LoadCounts::new(from, from);
+        let over = LoadCounts::new(from);
+        over.until.set(from).unwrap();
         over.note(from, true, Ok(()));
         let error = over.measured().unwrap_err().to_string();
         assert!(error.contains("no reply"), "{error}");
         assert_eq!(over.all_writes.load(Relaxed), 1);
 
-        let open = LoadCounts::new(from, from + Duration::from_secs(3600));
+        let open = LoadCounts::new(from);
         open.note(from, true, Ok(()));
         open.note(from, false, Ok(()));
         open.note(from, true, Err(anyhow::anyhow!("refused")));

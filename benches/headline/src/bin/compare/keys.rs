@@ -7,6 +7,8 @@ use raft_core::testing::Random;
 pub(crate) const VALUE_BYTES: usize = 256;
 /// Size of a key, in bytes.
 pub(crate) const KEY_BYTES: usize = 16;
+/// Number of user bytes in a write.
+pub(crate) const PAIR_BYTES: usize = KEY_BYTES + VALUE_BYTES;
 
 /// Size of the buffer from which values are cut, in bytes. It holds random letters, which
 /// need no escaping in JSON. Neither system compresses them.

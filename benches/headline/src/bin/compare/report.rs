@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use telegraph_benches::Circumstances;
 
+use crate::circumstances::Circumstances;
 use crate::figures::{Median, Ratio, Row, Shape, Summary, summaries};
 use crate::trace::Trace;
 
@@ -36,16 +36,8 @@ impl Report {
     ///
     /// If the output cannot be written.
     pub(crate) fn print(&self, about: &Circumstances, to: &mut impl Write) -> io::Result<()> {
-        let of = |value: &Option<String>| value.clone().unwrap_or_else(|| "unknown".to_owned());
-        writeln!(
-            to,
-            "{}, commit {}{}",
-            of(&about.date),
-            of(&about.commit),
-            if about.quick { "; quick: short, and not for quoting" } else { "" },
-        )?;
-        let machine = &about.machine;
-        writeln!(to, "{}, kernel {}, {machine}", about.etcd, machine.kernel)?;
+        let quick = if about.quick { "; quick: short, and not for quoting" } else { "" };
+        writeln!(to, "{}, {}{quick}", about.etcd, about.machine)?;
         writeln!(
             to,
             "keys of {} bytes out of {}, values of {} bytes; medians, and ratios round by round: \
@@ -125,14 +117,13 @@ impl Report {
             writeln!(to, "\nsyncs of the disk, in a separate turn with 64 writers")?;
         }
         for trace in &self.traces {
-            let tls = if trace.tls { " over TLS" } else { "" };
             let seen = match (trace.syncs, &trace.why) {
                 (Some(syncs), _) => {
                     format!("{syncs} fsync and fdatasync for {} writes", trace.writes)
                 }
                 (None, why) => format!("not seen: {}", why.as_deref().unwrap_or("?")),
             };
-            writeln!(to, "  round {}, {}{tls}: {seen}", trace.round, trace.system)?;
+            writeln!(to, "  {}: {seen}", trace.system)?;
         }
         Ok(())
     }
@@ -156,7 +147,6 @@ impl Report {
 }
 
 fn title(load: &Shape, about: &Circumstances) -> String {
-    let tls = if load.tls { ", TLS" } else { "" };
     match (load.workload, load.clients) {
         ("failover", _) => "kill -9 of the leader to the next acknowledged write".to_owned(),
         ("freeze", _) => "SIGSTOP of the leader to the next linearizable read".to_owned(),
@@ -165,17 +155,12 @@ fn title(load: &Shape, about: &Circumstances) -> String {
         (workload, 0) if workload.starts_with("tables") => {
             format!("{workload}, {} keys", about.table_keys)
         }
-        (workload @ ("tables, uniform" | "tables, zipfian"), clients) => {
-            let Circumstances { table_writes, table_keys, .. } = about;
-            format!("{workload}, {table_writes} writes to {table_keys} keys, {clients} callers")
-        }
         ("idle", _) => "idle".to_owned(),
         (workload, 1) if workload.starts_with("restart") => {
             format!("{workload}, {} entries", about.entries)
         }
-        ("embedded", clients) => format!("writes, three members in one process, {clients} callers"),
-        (workload, 1) => format!("{workload}, 1 caller{tls}"),
-        (workload, clients) => format!("{workload}, {clients} callers{tls}"),
+        (workload, 1) => format!("{workload}, 1 caller"),
+        (workload, clients) => format!("{workload}, {clients} callers"),
     }
 }
 
@@ -250,16 +235,14 @@ mod tests {
 
     fn example() -> (Report, Circumstances) {
         let mut report = Report { took: Duration::from_millis(90_500), ..Report::default() };
-        for (round, etcd, kv_service) in [(1, 8000.0, 40_000.0), (2, 8000.0, 48_000.0)] {
-            for (system, ops) in [(System::Etcd, etcd), (System::KvService, kv_service)] {
+        for (round, etcd, ours) in [(1, 8000.0, 40_000.0), (2, 8000.0, 48_000.0)] {
+            for (system, ops) in [(System::Etcd, etcd), (System::HostInMemory, ours)] {
                 let row = Row::new(system, "write", 64, round);
                 report.rows.push(Row { ops_per_s: Some(ops), ..row });
             }
         }
         report.traces.push(Trace {
             system: "etcd",
-            tls: false,
-            round: 1,
             syncs: None,
             writes: 5,
             why: Some("strace is away".to_owned()),
@@ -287,22 +270,22 @@ mod tests {
         let (mut report, about) = example();
         report.rows.clear();
         for (system, ops) in
-            [(System::Etcd, 10.0), (System::Embedded, 120.0), (System::EmbeddedMemory, 160.0)]
+            [(System::Etcd, 10.0), (System::HostOnTables, 120.0), (System::BesideScan, 90.0)]
         {
-            let row = Row::new(system, "embedded", 1024, 1);
-            let p50_us = (system != System::EmbeddedMemory).then_some(5.0);
+            let row = Row::new(system, "slow query", 1, 1);
+            let p50_us = (system != System::BesideScan).then_some(5.0);
             report.rows.push(Row { ops_per_s: Some(ops), p50_us, ..row });
         }
         let mut shown = Vec::new();
         report.print(&about, &mut shown).unwrap();
         let shown = String::from_utf8(shown).unwrap();
-        assert!(shown.contains("embedded / etcd"), "{shown}");
-        assert!(shown.contains("embedded / embedded, memory log"), "{shown}");
+        assert!(shown.contains("host on tables / etcd"), "{shown}");
+        assert!(shown.contains("beside a scan / host on tables"), "{shown}");
         let words = |what: &str| {
             let line = shown.lines().find(|line| line.contains(what)).unwrap();
             line.split_whitespace().skip(1).collect::<Vec<&str>>().join(" ")
         };
-        let rates = "10.0 120 160 12.0 [12.0 .. 12.0] 0.750 [0.750 .. 0.750]";
+        let rates = "10.0 120 90.0 12.0 [12.0 .. 12.0] 0.750 [0.750 .. 0.750]";
         assert_eq!(words("operations/s"), rates);
         assert_eq!(words("p50"), "us 5.00 5.00 - 1.00 [1.00 .. 1.00]");
     }
@@ -313,7 +296,7 @@ mod tests {
         let before = Some(Lead { term: 2, leader: 1 });
         for (round, term) in [(1, 2), (2, 3)] {
             let lead_after = Some(Lead { term, leader: 1 });
-            let row = Row::new(System::KvService, "steady", 1024, round);
+            let row = Row::new(System::HostInMemory, "steady", 1024, round);
             let row = Row { ops_per_s: Some(1000.0), max_us: Some(123_000.0), ..row };
             report.rows.push(Row { lead_before: before, lead_after, ..row });
         }
@@ -321,9 +304,9 @@ mod tests {
         report.print(&about, &mut shown).unwrap();
         let shown = String::from_utf8(shown).unwrap();
         let line = |what: &str| shown.lines().find(|line| line.contains(what)).unwrap();
-        assert!(line("round 1, kv").contains("no election: term 2,"), "{shown}");
-        assert!(line("round 2, kv").contains("AN ELECTION: term 2 and"), "{shown}");
-        assert!(line("round 2, kv").contains("1000 writes/s, the slowest 123 ms, 0 failed"));
+        assert!(line("round 1, host").contains("no election: term 2,"), "{shown}");
+        assert!(line("round 2, host").contains("AN ELECTION: term 2 and"), "{shown}");
+        assert!(line("round 2, host").contains("1000 writes/s, the slowest 123 ms, 0 failed"));
         assert_eq!(shown.matches("who led").count(), 1);
     }
 

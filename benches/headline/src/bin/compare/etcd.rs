@@ -1,16 +1,16 @@
 //! Start of etcd members, and calls to them.
 //!
-//! etcd runs as its makers advise for production; `docs/contributing/benchmarks.md` gives the
+//! etcd runs as its makers advise for production; `docs/internals/benchmarks.md` gives the
 //! reason for each setting that is not a default.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 
 use crate::credentials::Credentials;
 use crate::system::{Address, Layout, Status};
@@ -66,17 +66,16 @@ pub(crate) fn arguments(
     index: usize,
     all: &[Address],
     directory: &Path,
-    credentials: Option<&Credentials>,
+    Credentials { ca, cert, key, .. }: &Credentials,
     layout: Layout,
 ) -> Vec<OsString> {
-    let scheme = if credentials.is_some() { "https" } else { "http" };
     let cluster: Vec<String> = all
         .iter()
         .enumerate()
-        .map(|(index, address)| format!("member-{index}={scheme}://{}", address.advertised))
+        .map(|(index, address)| format!("member-{index}=https://{}", address.advertised))
         .collect();
-    let client = format!("{scheme}://{}", all[index].client);
-    let peer = format!("{scheme}://{}", all[index].peer);
+    let client = format!("https://{}", all[index].client);
+    let peer = format!("https://{}", all[index].peer);
     let mut arguments: Vec<OsString> = Vec::new();
     let mut flag = |name: &str, value: OsString| {
         arguments.push(format!("--{name}").into());
@@ -87,11 +86,11 @@ pub(crate) fn arguments(
     flag("listen-client-urls", client.clone().into());
     // On a port that is shared with HTTP, gRPC over TLS is much slower (etcd-io/etcd#15402).
     if all[index].http != all[index].client {
-        flag("listen-client-http-urls", format!("{scheme}://{}", all[index].http).into());
+        flag("listen-client-http-urls", format!("https://{}", all[index].http).into());
     }
     flag("advertise-client-urls", client.into());
     flag("listen-peer-urls", peer.into());
-    flag("initial-advertise-peer-urls", format!("{scheme}://{}", all[index].advertised).into());
+    flag("initial-advertise-peer-urls", format!("https://{}", all[index].advertised).into());
     flag("initial-cluster", cluster.join(",").into());
     flag("initial-cluster-state", "new".into());
     flag("quota-backend-bytes", QUOTA_BYTES.to_string().into());
@@ -106,16 +105,13 @@ pub(crate) fn arguments(
     }
     flag("logger", "zap".into());
     flag("log-level", "error".into());
-    if let Some(Credentials { ca, cert, key, .. }) = credentials {
-        let path = |path: &PathBuf| path.clone().into_os_string();
-        for prefix in ["", "peer-"] {
-            flag(&format!("{prefix}trusted-ca-file"), path(ca));
-            flag(&format!("{prefix}cert-file"), path(cert));
-            flag(&format!("{prefix}key-file"), path(key));
-        }
-        arguments.push("--client-cert-auth".into());
-        arguments.push("--peer-client-cert-auth".into());
+    for prefix in ["", "peer-"] {
+        flag(&format!("{prefix}trusted-ca-file"), ca.into());
+        flag(&format!("{prefix}cert-file"), cert.into());
+        flag(&format!("{prefix}key-file"), key.into());
     }
+    arguments.push("--client-cert-auth".into());
+    arguments.push("--peer-client-cert-auth".into());
     arguments
 }
 
@@ -158,14 +154,6 @@ async fn once_healthy<T>(mut change: impl AsyncFnMut() -> tonic::Result<T>) -> a
     Ok(change().await.map(drop)?)
 }
 
-/// Creates a channel to a member that connects on first use.
-pub(crate) fn channel(address: &str, credentials: Option<&Credentials>) -> anyhow::Result<Channel> {
-    match credentials {
-        Some(credentials) => credentials.channel(address),
-        None => Ok(Endpoint::from_shared(format!("http://{address}"))?.connect_lazy()),
-    }
-}
-
 /// Client with unary calls over a few connections.
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
@@ -173,14 +161,9 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// Opens a connection to each of `addresses`.
-    pub(crate) fn to_each(
-        addresses: &[&str],
-        credentials: Option<&Credentials>,
-    ) -> anyhow::Result<Client> {
-        ensure!(!addresses.is_empty(), "nobody to connect to");
-        let service = |address: &&str| Ok(KvClient::new(channel(address, credentials)?));
-        Ok(Client { services: addresses.iter().map(service).collect::<anyhow::Result<_>>()? })
+    /// Takes at least one channel.
+    pub(crate) fn over(channels: impl Iterator<Item = Channel>) -> Client {
+        Client { services: channels.map(KvClient::new).collect() }
     }
 
     fn service(&self, turn: usize) -> KvClient<Channel> {

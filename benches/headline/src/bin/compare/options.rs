@@ -1,18 +1,17 @@
 //! Command line of the program, and the plan of measurements derived from it.
 
-mod tables;
+pub(crate) mod tables;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use chrono::{SecondsFormat, Utc};
 use clap::{Parser, ValueEnum};
-use telegraph_benches::{Circumstances, Machine, commit};
 
+use crate::circumstances::{Circumstances, Machine};
 use crate::keys::{KEY_BYTES, VALUE_BYTES};
 use crate::options::tables::{TableOptions, TablePlan};
 
-/// Compares three processes of etcd with three of a service on raft-core under the same load.
+/// Compares three processes of etcd with three of a service on raft-core-host under the same load.
 #[derive(Clone, Debug, Parser)]
 pub(crate) struct Options {
     /// Finish within a few minutes, with fewer clients, rounds, kills and entries.
@@ -40,8 +39,11 @@ pub(crate) struct Options {
     #[arg(long, value_delimiter = ',', default_value = "250,500,1000,2000")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rates: Vec<u32>,
-    /// Number of connections to the leader, shared by the callers of etcd and by the readers of
-    /// kv_service.
+    /// Number of snapshots of each of our members for which `json-write` goes on after --seconds.
+    /// etcd's turn then lasts as long as ours [default: 3, or 1 with --quick].
+    #[arg(long, value_parser = clap::value_parser!(u32).range(..=100))]
+    snapshots: Option<u32>,
+    /// Number of connections to etcd's leader, where its callers share one client.
     #[arg(long, default_value = "4", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(crate) connections: u32,
     /// Number of times that each system's leader is killed [default: 20, or 1 with --quick].
@@ -61,9 +63,6 @@ pub(crate) struct Options {
     /// Program of etcd.
     #[arg(long, default_value = "etcd", value_name = "PROGRAM")]
     pub(crate) etcd: PathBuf,
-    /// Program of kv_service [default: built before the run].
-    #[arg(long, value_name = "PROGRAM")]
-    pub(crate) kv_service: Option<PathBuf>,
     /// Directory for the members' data [default: in the target directory].
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) data: Option<PathBuf>,
@@ -77,34 +76,28 @@ pub(crate) struct Options {
 /// Part of the measurements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Part {
-    /// Single writes by the concurrent callers of one client.
+    /// Single writes by callers with a connection each: gRPC to etcd, and JSON to the host.
     Write,
-    /// Single writes by callers that each have their own client and connection.
-    Separate,
-    /// Single writes with an HTTP/2 request for each.
-    Request,
-    /// Like `separate`, while every sync takes 2 ms longer. It needs strace.
-    SlowSync,
-    /// Single writes as JSON over HTTPS, without and with idempotency keys, and linearizable reads.
-    Gateway,
-    /// A large state in typed redb tables: writes, reads, a queue, restarts and a new member.
-    Tables,
-    /// Latency and CPU time of evenly spaced writes.
-    FixedRate,
-    /// Linearizable reads.
+    /// Linearizable reads in the same way.
     Read,
-    /// Linearizable reads; those of kv_service as typed queries on one stream.
-    Query,
-    /// Single writes; those of kv_service through a `Packer`.
-    Packed,
-    /// Calls with 128 writes: transactions against one command, and against `propose_batch`.
+    /// Single writes as JSON to both, for as long as our members take to write several snapshots.
+    JsonWrite,
+    /// Linearizable reads as JSON from both.
+    JsonRead,
+    /// Single writes as JSON to both, ours with idempotency keys.
+    Keyed,
+    /// Like `write`, while every sync takes 2 ms longer. It needs strace.
+    SlowSync,
+    /// Single writes and reads by the concurrent callers of one client.
+    Shared,
+    /// Calls with 128 writes through such a client: transactions against one command.
     Bulk,
-    /// Single writes at round trips of 2, 20 and 100 ms between the members.
+    /// Latency and CPU time of evenly spaced writes through such a client.
+    FixedRate,
+    /// Single writes through such a client, at round trips of 2, 20 and 100 ms between the members.
     Distance,
-    /// Nine reads per write.
-    Mixed,
-    /// Single writes over mutual TLS.
-    Tls,
+    /// A large state in typed tables: writes, reads, a queue, restarts and a new member.
+    Tables,
     /// Time from the kill of the leader to the next acknowledged write.
     Failover,
     /// Time from the suspension of the leader, which closes no connection, to the next read.
@@ -115,8 +108,6 @@ pub(crate) enum Part {
     Restart,
     /// Memory of idle members.
     Idle,
-    /// Single writes to three members in one process, compared with etcd and with a log in memory.
-    Embedded,
     /// Single writes for a long time, and whether there was an election. Only measured on request.
     Steady,
 }
@@ -131,6 +122,8 @@ pub(crate) struct Plan {
     clients: Vec<u32>,
     /// Writes per second in `fixed-rate`.
     pub(crate) rates: Vec<u32>,
+    /// Number of snapshots that a turn of `json-write` waits for.
+    pub(crate) snapshots: u32,
     pub(crate) tables: TablePlan,
     /// Number of turns of each system under a long load.
     pub(crate) steady_rounds: u32,
@@ -170,6 +163,7 @@ impl Options {
             quick,
             clients: self.clients.clone(),
             rates: self.rates.clone(),
+            snapshots: self.snapshots.unwrap_or(if quick { 1 } else { 3 }),
             tables: self.tables.plan(quick),
             steady_rounds: self.rounds.unwrap_or(1),
             steady: self.seconds.unwrap_or(millis(2000, 600_000)),
@@ -185,21 +179,17 @@ impl Options {
         }
     }
 
-    /// Returns the conditions of the measurements, with the current time as their start.
+    /// Returns the conditions of the measurements.
     pub(crate) fn circumstances(&self, etcd: String, plan: &Plan) -> Circumstances {
         Circumstances {
-            date: Some(Utc::now().to_rfc3339_opts(SecondsFormat::Secs, true)),
-            commit: commit(Path::new(env!("CARGO_MANIFEST_DIR"))),
             etcd,
-            machine: Machine::here(),
+            machine: Machine::here().to_string(),
             quick: self.quick,
             key_bytes: KEY_BYTES,
             value_bytes: VALUE_BYTES,
             keys: plan.keys,
             entries: plan.entries,
             table_keys: plan.tables.keys,
-            table_writes: plan.tables.writes,
-            window_s: plan.window.as_secs_f64(),
             seed: plan.seed,
         }
     }
@@ -221,9 +211,10 @@ impl Plan {
     pub(crate) fn clients(&self, part: Part) -> Vec<u32> {
         let mut all = match part {
             _ if !self.clients.is_empty() => self.clients.clone(),
-            Part::Write | Part::Read | Part::Distance => vec![1, 64, 1024],
-            Part::Request | Part::Gateway | Part::Tables => vec![256],
-            Part::Packed | Part::Embedded | Part::Steady => vec![1024],
+            Part::Write | Part::Read => vec![1, 64],
+            Part::Shared | Part::Distance => vec![1, 64, 1024],
+            Part::JsonWrite | Part::JsonRead | Part::Keyed | Part::Tables => vec![256],
+            Part::Steady => vec![1024],
             _ => vec![64],
         };
         // More would exceed the commands that a leader admits.
@@ -274,7 +265,7 @@ mod tests {
         let thorough = plan(&[]);
         assert_eq!(thorough.parts.len(), Part::value_variants().len() - 1);
         assert!(!thorough.has(Part::Steady));
-        assert_eq!(thorough.clients(Part::Write), [1, 64, 1024]);
+        assert_eq!((thorough.clients(Part::Write), thorough.snapshots), (vec![1, 64], 3));
         assert_eq!(thorough.clients(Part::Distance), [1, 1024]);
         assert!(thorough.kills >= 20 && thorough.entries == 1_000_000);
         let named = plan(&["--only", "write,failover", "--clients", "8", "--seconds", "0.5"]);
@@ -283,7 +274,7 @@ mod tests {
             (named.clients(Part::Write), named.window),
             (vec![8], Duration::from_millis(500))
         );
-        assert_eq!(named.clients(Part::Embedded), [8]);
+        assert_eq!(named.clients(Part::JsonWrite), [8]);
         assert!(plan(&["--quick"]).window < thorough.window);
     }
 
@@ -317,7 +308,7 @@ mod tests {
             ["--only", "x"],
             ["--rates", "0"],
             ["--table-keys", "0"],
-            ["--variants", "x"],
+            ["--table-steps", "x"],
         ] {
             assert!(
                 Options::try_parse_from(["compare"].iter().chain(&wrong)).is_err(),

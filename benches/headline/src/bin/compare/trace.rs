@@ -6,8 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde::Serialize;
-use telegraph_benches::signal;
-use telegraph_service::testing::Child;
+use telegraph_test_support::{Child, signal};
 use tokio::time::{Instant, sleep};
 
 /// Maximum time for strace to print its counts.
@@ -18,8 +17,6 @@ const GLANCE: Duration = Duration::from_millis(10);
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct Trace {
     pub(crate) system: &'static str,
-    pub(crate) tls: bool,
-    pub(crate) round: u32,
     /// Number of fsync and fdatasync calls; `None` if they could not be observed.
     pub(crate) syncs: Option<u64>,
     /// Number of writes acknowledged in the same time.

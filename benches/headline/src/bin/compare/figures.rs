@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use raft_core_benches::median;
 use serde::Serialize;
-use telegraph_benches::median;
 
 use crate::load::Measured;
 use crate::system::{Lead, System};
@@ -13,11 +13,15 @@ use crate::system::{Lead, System};
 pub(crate) struct Row {
     pub(crate) system: &'static str,
     pub(crate) workload: &'static str,
-    pub(crate) tls: bool,
     /// Number of callers, or of calls per second at a fixed rate.
     pub(crate) clients: u32,
     /// Number of the system's turn, from 1. A turn with leader kills has several rows.
     pub(crate) round: u32,
+    /// Duration of a load.
+    pub(crate) seconds: Option<f64>,
+    /// Number of snapshots that each member has written in that time, at least.
+    pub(crate) snapshots: Option<u32>,
+    pub(crate) operations: Option<u64>,
     pub(crate) ops_per_s: Option<f64>,
     /// The rate that the callers saw, if `ops_per_s` also counts the work after their last call.
     pub(crate) seen_ops_per_s: Option<f64>,
@@ -59,6 +63,8 @@ impl Row {
     pub(crate) fn with(self, measured: Measured) -> Row {
         let per_1000 = |seconds: f64| Some(seconds * 1e3 / measured.operations.max(1) as f64);
         Row {
+            seconds: Some(measured.seconds),
+            operations: Some(measured.operations),
             ops_per_s: Some(measured.ops_per_s),
             busy_cores: measured.busy_cores,
             is_saturated: measured.is_saturated,
@@ -84,13 +90,16 @@ struct Figure {
     of: fn(&Row) -> Option<f64>,
 }
 
-const FIGURES: [Figure; 15] = [
+const FIGURES: [Figure; 18] = [
     Figure { name: "operations/s", of: |row| row.ops_per_s },
+    Figure { name: "operations", of: |row| row.operations.map(|count| count as f64) },
+    Figure { name: "seconds", of: |row| row.seconds },
+    Figure { name: "snapshots", of: |row| row.snapshots.map(f64::from) },
     Figure { name: "callers saw/s", of: |row| row.seen_ops_per_s },
     Figure { name: "p50, us", of: |row| row.p50_us },
     Figure { name: "p99, us", of: |row| row.p99_us },
     Figure { name: "p999, us", of: |row| row.p999_us },
-    Figure { name: "longest, us", of: |row| row.seen_ops_per_s.and(row.max_us) },
+    Figure { name: "longest, us", of: |row| row.max_us },
     Figure { name: "stall, ms", of: |row| row.stall_ms },
     Figure { name: "busy cores", of: |row| row.busy_cores },
     Figure { name: "CPU s/1,000", of: |row| row.cpu_s_per_1000_ops },
@@ -118,7 +127,6 @@ pub(crate) struct Summary {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Shape {
     pub(crate) workload: &'static str,
-    pub(crate) tls: bool,
     pub(crate) clients: u32,
 }
 
@@ -143,7 +151,7 @@ pub(crate) struct Ratio {
 
 impl Row {
     fn shape(&self) -> Shape {
-        Shape { workload: self.workload, tls: self.tls, clients: self.clients }
+        Shape { workload: self.workload, clients: self.clients }
     }
 }
 
@@ -208,10 +216,10 @@ fn summary(rows: &[Row], load: Shape, figure: &Figure) -> Option<Summary> {
 mod tests {
     use super::*;
 
-    const BOTH: [System; 2] = [System::KvService, System::Etcd];
+    const BOTH: [System; 2] = [System::HostInMemory, System::Etcd];
 
     fn ratio([median, min, max]: [f64; 3]) -> Ratio {
-        Ratio { of: "kv_service", by: "etcd", median, min, max }
+        Ratio { of: "host in memory", by: "etcd", median, min, max }
     }
 
     #[test]
@@ -232,9 +240,9 @@ mod tests {
         let mut rows = Vec::new();
         for (system, round, times) in [
             (System::Etcd, 1, [100.0, 200.0, 900.0]),
-            (System::KvService, 1, [100.0, 100.0, 800.0]),
+            (System::HostInMemory, 1, [100.0, 100.0, 800.0]),
             (System::Etcd, 2, [400.0, 400.0, 400.0]),
-            (System::KvService, 2, [400.0, 400.0, 100.0]),
+            (System::HostInMemory, 2, [400.0, 400.0, 100.0]),
         ] {
             for time in times {
                 let row = Row::new(system, "failover", 1, round);
@@ -265,10 +273,10 @@ mod tests {
     #[test]
     fn rows_are_compared_with_those_of_their_kind() {
         let mut rows = Vec::new();
-        for (round, (etcd, kv_service)) in [(10.0, 50.0), (20.0, 60.0)].into_iter().enumerate() {
+        for (round, (etcd, ours)) in [(10.0, 50.0), (20.0, 60.0)].into_iter().enumerate() {
             let round = round as u32 + 1;
             rows.push(Row::new(System::Etcd, "write", 64, round).with(measured(etcd)));
-            rows.push(Row::new(System::KvService, "write", 64, round).with(measured(kv_service)));
+            rows.push(Row::new(System::HostInMemory, "write", 64, round).with(measured(ours)));
         }
         rows.push(Row::new(System::Etcd, "write", 1, 1).with(measured(1000.0)));
         let found = summaries(&rows);
@@ -276,20 +284,10 @@ mod tests {
         assert_eq!((first.figure, first.load.clients), ("operations/s", 64));
         let median =
             |system, value, off: f64| Median { system, value, min: value - off, max: value + off };
-        assert_eq!(first.medians, [median("etcd", 15.0, 5.0), median("kv_service", 55.0, 5.0)]);
+        assert_eq!(first.medians, [median("etcd", 15.0, 5.0), median("host in memory", 55.0, 5.0)]);
         assert_eq!(first.ratios, [ratio([4.0, 3.0, 5.0])]);
         let lone = found.iter().find(|summary| summary.load.clients == 1).unwrap();
         assert_eq!((&lone.medians[..], lone.ratios.len()), (&[median("etcd", 1000.0, 0.0)][..], 0));
         assert!(found.iter().all(|summary| summary.figure != "time, ms"));
-    }
-
-    #[test]
-    fn members_in_one_process_are_compared_with_etcd_and_with_a_log_in_memory() {
-        let of = |(system, ops)| Row::new(system, "embedded", 1024, 1).with(measured(ops));
-        let systems = [System::Etcd, System::Embedded, System::EmbeddedMemory];
-        let rows: Vec<Row> = systems.into_iter().zip([10.0, 120.0, 150.0]).map(of).collect();
-        let found = summaries(&rows);
-        let ratios: Vec<_> = found[0].ratios.iter().map(|one| (one.by, one.median)).collect();
-        assert_eq!(ratios, [("etcd", 12.0), ("embedded, memory log", 0.8)]);
     }
 }

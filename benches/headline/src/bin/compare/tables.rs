@@ -1,4 +1,4 @@
-//! The part `tables`: a large state on disk. The clusters of all variants stay up, and take turns
+//! The part `tables`: a large state on disk. The clusters of both systems stay up, and take turns
 //! at each step.
 
 mod cycle;
@@ -6,7 +6,8 @@ mod cycle;
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
-use telegraph_benches::{Usage, forget_peak};
+use raft_core_benches::{Usage, forget_peak};
+use raft_core_headline::in_turn;
 use tokio::time::Instant;
 
 use crate::client::{Client, Mix};
@@ -14,12 +15,13 @@ use crate::cluster::{Cluster, Setup, settle};
 use crate::figures::Row;
 use crate::keys::{Keys, VALUE_BYTES, key};
 use crate::load::{self, Load};
+use crate::options::tables::Subject;
 use crate::options::{Part, Plan};
 use crate::report::{Report, progress};
-use crate::system::{Layout, Program, System, in_turn};
+use crate::system::{Layout, Program, System};
 
 /// etcd must not compact while the bytes of another cluster are counted.
-const LAYOUT: Layout = Layout { tls: true, manual_compaction: true, ..Layout::USUAL };
+const LAYOUT: Layout = Layout { manual_compaction: true, ..Layout::USUAL };
 
 /// Time for each key after which a member's recovery has failed.
 const PATIENCE_US: u64 = 30;
@@ -29,17 +31,18 @@ enum Step {
     Fill,
     Snapshot,
     Restart,
-    /// A restart of our members, after which the next snapshot is due as late as it would be after
-    /// an automatic one.
-    Reset,
+    /// A restart after a kill of all members.
+    Kill,
     Writes {
         workload: &'static str,
         mix: Mix,
         callers: u32,
     },
     NewMember,
-    /// Overwrites a hundredth of the rows, so that reads do not meet an empty write buffer.
-    Overwrite,
+    /// Overwrites a share of the rows, so that the next step does not follow a snapshot.
+    Overwrite {
+        percent: u64,
+    },
     Reads {
         callers: u32,
     },
@@ -64,7 +67,7 @@ struct Turn<'a> {
     round: u32,
 }
 
-/// Measures all variants. If one fails, the others finish before the error is returned.
+/// Measures both systems. If one fails, the other finishes before the error is returned.
 pub(crate) async fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let plan = &setup.plan;
     let keys = Keys::new(plan.tables.keys, plan.seed);
@@ -102,26 +105,34 @@ pub(crate) async fn measure(setup: &Setup, report: &mut Report) -> anyhow::Resul
 }
 
 fn stages(plan: &Plan) -> Vec<Stage> {
-    let once = |steps: &[Step]| Stage { round: 1, steps: steps.to_vec() };
-    if plan.tables.writes == 0 {
-        return vec![once(&[Step::Fill, Step::Snapshot, Step::Restart, Step::NewMember])];
-    }
-    let mut stages = vec![once(&[Step::Fill, Step::Snapshot])];
-    for callers in plan.clients(Part::Tables) {
-        for (workload, mix) in [("tables, uniform", Mix::Writes), ("tables, zipfian", Mix::Zipfian)]
-        {
-            for round in 1..=plan.tables.rounds {
-                // The measured restart follows uniform writes, which have aged the files.
-                let restart = if mix == Mix::Zipfian { Step::Restart } else { Step::Reset };
-                let steps = vec![restart, Step::Writes { workload, mix, callers }];
-                stages.push(Stage { round, steps });
+    let rounds = |count: u32, steps: &[Step]| {
+        Vec::from_iter((1..=count).map(|round| Stage { round, steps: steps.to_vec() }))
+    };
+    let all_callers = plan.clients(Part::Tables);
+    let writes = |workload: &'static str, mix: Mix| {
+        let steps = all_callers.iter().map(|&callers| Step::Writes { workload, mix, callers });
+        rounds(plan.tables.rounds, &Vec::from_iter(steps))
+    };
+
+    let mut stages = rounds(1, &[Step::Fill, Step::Snapshot]);
+    for subject in &plan.tables.subjects {
+        stages.extend(match subject {
+            Subject::Uniform => writes("tables, uniform", Mix::Writes),
+            Subject::Zipfian => writes("tables, zipfian", Mix::Zipfian),
+            // This is halfway to our next snapshot.
+            Subject::Kill => rounds(1, &[Step::Overwrite { percent: 25 }, Step::Kill]),
+            Subject::Restart => rounds(1, &[Step::Restart]),
+            Subject::NewMember => rounds(1, &[Step::NewMember]),
+            Subject::Reads => {
+                let mut steps = vec![Step::Scan, Step::SlowQuery];
+                for &callers in &all_callers {
+                    steps.extend([Step::Reads { callers }, Step::Queue { callers }]);
+                }
+                let mut all = rounds(1, &[Step::Overwrite { percent: 1 }]);
+                all.extend(rounds(plan.rounds, &steps));
+                all
             }
-        }
-    }
-    stages.push(once(&[Step::NewMember, Step::Overwrite]));
-    for callers in plan.clients(Part::Tables) {
-        let steps = [Step::Reads { callers }, Step::Scan, Step::Queue { callers }, Step::SlowQuery];
-        stages.extend((1..=plan.rounds).map(|round| Stage { round, steps: steps.to_vec() }));
+        });
     }
     stages
 }
@@ -135,18 +146,27 @@ impl Turn<'_> {
         let rows = match step {
             Step::Fill => vec![self.fill().await?],
             Step::Snapshot if is_ours => vec![self.snapshot().await?],
-            Step::Restart => vec![self.restart().await?],
-            Step::Reset if is_ours => self.restart().await.map(|_| Vec::new())?,
+            Step::Restart => {
+                self.cluster.stop_all().await?;
+                vec![self.restart("tables, restart after a stop").await?]
+            }
+            Step::Kill => {
+                // Otherwise one member might restart with less to do than the others.
+                self.cluster.ready().await?;
+                self.cluster.kill_all();
+                vec![self.restart("tables, restart after a kill").await?]
+            }
             Step::Writes { workload, mix, callers } => {
                 let load = Load::new(plan, mix, callers);
                 let row = self.row(workload, callers);
                 vec![cycle::measure(self.cluster, self.keys, &load, plan.tables.writes, row).await?]
             }
             Step::NewMember => vec![self.new_member().await?],
-            Step::Overwrite => {
-                let calls = self.keys.count().div_ceil(100 * Mix::Bulk.operations());
+            Step::Overwrite { percent } => {
+                let calls = (self.keys.count() * percent).div_ceil(100 * Mix::Bulk.operations());
                 let load = Load::new(plan, Mix::Bulk, 4);
-                load::run_calls(&self.cluster.client().await?, self.keys, &load, calls).await?;
+                let client = self.cluster.client().await?;
+                load::run_calls(&client, self.keys, &load, calls, Duration::MAX).await?;
                 Vec::new()
             }
             Step::Reads { callers } => vec![self.load("tables, read", Mix::Reads, callers).await?],
@@ -184,12 +204,11 @@ impl Turn<'_> {
     }
 
     /// Measures from the start of all members until all are ready and a read is answered.
-    async fn restart(&mut self) -> anyhow::Result<Row> {
-        self.cluster.stop_all().await?;
+    async fn restart(&mut self, workload: &'static str) -> anyhow::Result<Row> {
         let began = self.begin()?;
         self.cluster.start_all()?;
         self.cluster.client().await?.get(0, key(self.keys.count() - 1)).await?;
-        self.timed("tables, restart", began)
+        self.timed(workload, began)
     }
 
     /// Measures from the start of an empty member until it has applied as much as the others.
@@ -244,8 +263,7 @@ impl Turn<'_> {
     }
 
     fn row(&self, workload: &'static str, callers: u32) -> Row {
-        let row = Row::new(self.cluster.ways().program, workload, callers, self.round);
-        Row { tls: LAYOUT.tls, ..row }
+        Row::new(self.cluster.ways().program, workload, callers, self.round)
     }
 }
 

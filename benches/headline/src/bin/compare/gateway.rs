@@ -1,18 +1,14 @@
 //! JSON over HTTPS: one HTTP/1.1 connection to the gateway of etcd, or to that of the host.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use anyhow::ensure;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use http::header::{CONTENT_TYPE, HOST};
-use http::{Request, request};
-use http_body_util::{BodyExt as _, Full};
-use hyper::client::conn::http1::{self, SendRequest};
+use http::header::AUTHORIZATION;
+use http::{HeaderValue, Request, request};
+use raft_core_headline::{HttpConnection, metric};
 use serde_json::Value;
-use tokio::sync::Mutex;
 
 use crate::credentials::Credentials;
 use crate::system::{Program, Status};
@@ -22,7 +18,8 @@ static NEXT_IDEMPOTENCY_KEY: AtomicU64 = AtomicU64::new(0);
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     program: Program,
-    connection: Arc<Mutex<SendRequest<Full<Bytes>>>>,
+    connection: HttpConnection,
+    bearer: HeaderValue,
 }
 
 impl Client {
@@ -31,10 +28,9 @@ impl Client {
         address: &str,
         credentials: &Credentials,
     ) -> anyhow::Result<Client> {
-        let stream = credentials.connect(address, b"http/1.1").await?;
-        let (sender, connection) = http1::handshake(stream).await?;
-        tokio::spawn(connection);
-        Ok(Client { program, connection: Arc::new(sender.into()) })
+        let stream = Box::pin(credentials.connect(address, b"http/1.1")).await?;
+        let connection = Box::pin(HttpConnection::over(stream)).await?;
+        Ok(Client { program, connection, bearer: credentials.bearer.parse()? })
     }
 
     /// Writes a value. etcd has no idempotency keys, and so ignores `once`.
@@ -50,7 +46,7 @@ impl Client {
             }
             (request, format!(r#"{{"Put":{{"key":"{key}","value":"{value}"}}}}"#))
         };
-        self.send(request.header(CONTENT_TYPE, "application/json"), body).await.map(drop)
+        self.send(request, body).await.map(drop)
     }
 
     /// Reads a value linearizably, which is the default of both gateways.
@@ -62,8 +58,7 @@ impl Client {
         } else {
             ("/v1/queries", format!(r#"{{"Get":"{key}"}}"#), "/value/Value")
         };
-        let request = Request::post(route).header(CONTENT_TYPE, "application/json");
-        let reply: Value = serde_json::from_slice(&self.send(request, body).await?)?;
+        let reply: Value = serde_json::from_slice(&self.send(Request::post(route), body).await?)?;
 
         let Some(text) = reply.pointer(field).and_then(Value::as_str) else { return Ok(None) };
         let value = if is_etcd { BASE64_STANDARD.decode(text)? } else { text.into() };
@@ -80,13 +75,17 @@ impl Client {
         self.send(Request::post("/snapshot"), String::new()).await.map(drop)
     }
 
-    async fn send(&self, request: request::Builder, body: String) -> anyhow::Result<Bytes> {
-        let mut connection = self.connection.lock().await;
-        connection.ready().await?;
-        let request = request.header(HOST, "localhost").body(body.into())?;
-        let (head, body) = connection.send_request(request).await?.into_parts();
-        let body = body.collect().await?.to_bytes();
-        ensure!(head.status.is_success(), "{}: {}", head.status, String::from_utf8_lossy(&body));
-        Ok(body)
+    /// Returns the number of snapshots that a hosted member has written since its start.
+    pub(crate) async fn snapshots_written(&self) -> anyhow::Result<u64> {
+        let page = self.send(Request::get("/metrics"), String::new()).await?;
+        Ok(metric(str::from_utf8(&page)?, "raft_snapshot_build_seconds_count")? as u64)
+    }
+
+    async fn send(&self, mut request: request::Builder, body: String) -> anyhow::Result<Bytes> {
+        // etcd knows its callers by their certificate.
+        if self.program != Program::Etcd {
+            request = request.header(AUTHORIZATION, self.bearer.clone());
+        }
+        self.connection.send(request, body).await
     }
 }
