@@ -18,8 +18,8 @@ struct Rule {
     not_at_all: &'static str,
 }
 
-/// The only crates that may link SQLite. No crate depends on the second.
-const WITH_SQLITE: &str = "raft-core-sqlite telegraph-features";
+/// The only crates that may link SQLite. No crate depends on the last two.
+const WITH_SQLITE: &str = "raft-core-sqlite raft-core-headline telegraph-features";
 
 const RULES: &[Rule] = &[
     Rule { name: "telegraph-test-support", uses: "", not_itself: "", not_at_all: "" },
@@ -211,8 +211,8 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "raft-core-headline",
-        uses: "raft-core raft-core-client raft-core-host raft-core-redb raft-core-benches \
-               telegraph-test-support",
+        uses: "raft-core raft-core-client raft-core-host raft-core-redb raft-core-sqlite \
+               raft-core-benches telegraph-test-support",
         not_itself: "openraft redb",
         not_at_all: "peer-messaging identity-store sled",
     },

@@ -1,0 +1,68 @@
+//! The cases. Each has a file in `cases/`.
+
+mod backup;
+mod calls;
+mod commands;
+mod fields;
+mod image;
+mod import;
+mod migration;
+mod reads;
+mod restart;
+mod restore;
+mod syncs;
+mod transfer;
+
+use anyhow::Result;
+use clap::ValueEnum;
+
+use crate::bench::Bench;
+use crate::figure::Figure;
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum Case {
+    /// The calls of a `Database`, against a typed `SqliteMachine`.
+    Calls,
+    /// Writes to SQLite, against the same members without SQLite's syncs.
+    Syncs,
+    /// Reads of one row, against one thread with a queue.
+    Reads,
+    /// A migration and the longest write meanwhile, against the same migration in plain SQLite.
+    Migration,
+    /// The bytes that new members receive, against the size of the snapshot.
+    Transfer,
+    /// The load of an image and an export, against SQLite's backup API.
+    Image,
+    /// The import of a plain database, against SQLite's backup API.
+    Import,
+    /// A plain backup against SQLite's backup API, and an encrypted one against age.
+    Backup,
+    /// A restore to the end of an archive, against a copy and the same writes in plain SQLite.
+    Restore,
+    /// Restarts after a stop and after a kill, against one read of the database.
+    Restart,
+    /// `query`, `execute` and `status`, against `--help`.
+    Commands,
+    /// Requests to a host that checks for unknown fields, against one that does not.
+    Fields,
+}
+
+impl Case {
+    /// Some cases block, so this must not run on a worker of the runtime.
+    pub(crate) async fn measure(self, bench: &Bench) -> Result<Vec<Figure>> {
+        match self {
+            Case::Calls => Box::pin(calls::measure(bench)).await,
+            Case::Syncs => Box::pin(syncs::measure(bench)).await,
+            Case::Reads => Box::pin(reads::measure(bench)).await,
+            Case::Migration => Box::pin(migration::measure(bench)).await,
+            Case::Transfer => Box::pin(transfer::measure(bench)).await,
+            Case::Image => image::measure(bench),
+            Case::Import => import::measure(bench),
+            Case::Backup => backup::measure(bench),
+            Case::Restore => restore::measure(bench),
+            Case::Restart => restart::measure(bench),
+            Case::Commands => commands::measure(bench),
+            Case::Fields => Box::pin(fields::measure(bench)).await,
+        }
+    }
+}
