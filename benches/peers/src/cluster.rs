@@ -5,10 +5,10 @@ pub(crate) mod d_engine;
 #[cfg(feature = "maps")]
 mod d_engine_map;
 pub(crate) mod hiqlite;
-#[cfg(feature = "sqlite")]
-pub(crate) mod own_store;
 #[cfg(feature = "maps")]
 pub(crate) mod raft_core;
+#[cfg(feature = "sqlite")]
+pub(crate) mod raft_database;
 mod raft_members;
 #[cfg(feature = "sqlite")]
 pub(crate) mod raft_sqlite;

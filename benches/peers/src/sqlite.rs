@@ -8,24 +8,22 @@ use hiqlite::LogSync;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::hiqlite::Hiqlite;
-use crate::cluster::own_store::OwnStore;
+use crate::cluster::raft_database::RaftDatabase;
 use crate::cluster::raft_sqlite::RaftSqlite;
 use crate::load::{self, Load, Measured};
 
-pub(crate) const CALLERS: &[u32] = &[64];
+pub(crate) const CALLERS: &[u32] = &[1, 64];
 
 pub(crate) const AIMS: &[(System, u32, f64)] =
-    &[(System::OwnStore, 64, 0.7), (System::HiqliteImmediate, 64, 5.0)];
+    &[(System::TypedMachine, 64, 0.8), (System::HiqliteDefault, 64, 2.0)];
 
 /// A way to replicate a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
 pub(crate) enum System {
-    /// raft-core-sqlite, with its savepoints and guards.
-    RaftCoreSqlite,
-    /// raft-core with a hand-written store that has a declaration.
-    OwnStore,
-    /// The same without a declaration, so that no replies are stored.
-    OwnStoreUnchecked,
+    /// The `Database` of raft-core-sqlite, which takes SQL and applies each write once.
+    Database,
+    /// A typed `SqliteMachine` that runs the same SQL.
+    TypedMachine,
     /// hiqlite with `LogSync::Immediate`, which syncs its log before it acknowledges.
     HiqliteImmediate,
     /// hiqlite with its default, which syncs its log every 200 ms.
@@ -33,14 +31,12 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(crate) const OURS: System = System::RaftCoreSqlite;
+    pub(crate) const OURS: System = System::Database;
 
     pub(crate) async fn measure(self, load: Load, directory: &Path) -> anyhow::Result<Measured> {
         match self {
-            System::RaftCoreSqlite => load::run(RaftSqlite::start(directory).await?, load).await,
-            System::OwnStore | System::OwnStoreUnchecked => {
-                load::run(OwnStore::start(directory, self == System::OwnStore).await?, load).await
-            }
+            System::Database => load::run(RaftDatabase::start(directory).await?, load).await,
+            System::TypedMachine => load::run(RaftSqlite::start(directory).await?, load).await,
             System::HiqliteImmediate | System::HiqliteDefault => {
                 let sync = (self == System::HiqliteImmediate).then_some(LogSync::Immediate);
                 load::run(Hiqlite::start(directory, sync).await?, load).await

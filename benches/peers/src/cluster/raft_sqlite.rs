@@ -1,4 +1,4 @@
-//! Three members of raft-core-sqlite.
+//! Three members of raft-core-sqlite with a typed machine.
 
 use std::path::Path;
 
