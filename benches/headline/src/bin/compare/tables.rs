@@ -119,7 +119,7 @@ fn stages(plan: &Plan) -> Vec<Stage> {
         stages.extend(match subject {
             Subject::Uniform => writes("tables, uniform", Mix::Writes),
             Subject::Zipfian => writes("tables, zipfian", Mix::Zipfian),
-            // This is halfway to our next snapshot.
+            // By the size of the log, this is halfway to our next snapshot.
             Subject::Kill => rounds(1, &[Step::Overwrite { percent: 25 }, Step::Kill]),
             Subject::Restart => rounds(1, &[Step::Restart]),
             Subject::NewMember => rounds(1, &[Step::NewMember]),
