@@ -36,6 +36,25 @@ type Session = TypedSession<Store<Statements>>;
 ///
 /// Every call works on any member. A write returns once it is on the disks of a majority. It is
 /// applied once, even if the handle has to send it again to a new leader.
+///
+/// ```
+/// # #[tokio::main]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use raft_core_sqlite::{Service, sql};
+///
+/// const SCHEMA: &str = "CREATE TABLE accounts (name TEXT UNIQUE, balance CHECK (balance >= 0))";
+/// const ADD: &str = "UPDATE accounts SET balance = balance + ? WHERE name = ?";
+/// const BALANCE: &str = "SELECT balance FROM accounts WHERE name = ?";
+///
+/// let db = Service::new("bank", &[SCHEMA]).temporary().await?;
+/// db.execute("INSERT INTO accounts VALUES ('Ada', 10), ('Alan', 0)", ()).await?;
+/// db.transaction([sql(ADD, (-4, "Ada")), sql(ADD, (4, "Alan"))]).await?;
+///
+/// let balance: i64 = db.read(|db| db.query_row(BALANCE, ["Ada"], |row| row.get(0))).await?;
+/// assert_eq!(balance, 6);
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone)]
 pub struct Database {
     member: Arc<Member>,

@@ -14,6 +14,7 @@ const SPANISH: &str = include_str!("../../../../README.es.md");
 const ONE_MACHINE: &str = "docs/messenger/one-machine.md";
 const REST: &str = "docs/messenger/rest-api.md";
 const HOST: &str = include_str!("../../../../raft-core/host/src/lib.rs");
+const DATABASE: &str = include_str!("../../../../raft-core/sqlite/src/database/handle.rs");
 
 /// Maximum time of a command, even on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(300);
@@ -65,6 +66,13 @@ fn the_rust_code_of_the_readme_is_a_documentation_test_of_raft_core_host() {
     let code = block(ENGLISH, "fn main");
     let documentation = HOST.replace("/// ", "").replace("///", "");
     assert!(documentation.contains(&format!("```rust,no_run\n{code}```")), "{code}");
+}
+
+#[test]
+fn the_sql_of_the_readme_is_part_of_a_documentation_test_of_raft_core_sqlite() {
+    let code = block(ENGLISH, "Service::new");
+    let documentation = DATABASE.replace("/// ", "").replace("///", "");
+    assert!(documentation.contains(code), "{code}");
 }
 
 #[test]
