@@ -26,7 +26,7 @@ pub enum Rejected {
     /// A constraint or trigger with the resolution `ROLLBACK` was violated.
     #[error("a constraint or trigger with ROLLBACK was violated")]
     RolledBack,
-    /// It used a statement or function that is [not allowed](crate#what-apply-may-do).
+    /// It used a statement or function that is [not allowed](crate#what-a-write-may-do).
     #[error("it used a statement or function that could differ between nodes")]
     Forbidden,
     /// It called `random` or `randomblob`, but was not [seeded](crate::Input::seeded).

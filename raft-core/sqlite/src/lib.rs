@@ -1,10 +1,16 @@
+//! [backups]: crate#other-documents
+//! [evolution]: raft_core::guide::evolution
 //! [existing]: crate#other-documents
+//! [keys]: raft_core::guide::guarantees#idempotency-keys
+//! [reads]: raft_core::guide::guarantees#reads
+//! [runbook]: crate#other-documents
 //!
 #![cfg_attr(doc, doc = include_str!("../../../docs/library/sqlite.md"))]
 //!
 //! # Other documents
 //!
-//! The guide "Replicate an existing service" is the module `embedded` of `raft-core-host`.
+//! The guide "Replicate an existing service" is the module `embedded` of `raft-core-host`. The
+//! pages on backups and the runbook are in the folder `docs/operating` of the repository.
 //!
 //! # How it works inside
 //!
