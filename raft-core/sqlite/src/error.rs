@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 use crate::bindings::extended_code;
 
 /// Why a node refuses a database that it has not written.
-pub(crate) const UNREPLICATED: &str = "it is a plain SQLite database. Import it with \
-    `Store::import`, restore that backup into an empty directory, and give the node a new file";
+pub(crate) const UNREPLICATED: &str = "it is a plain SQLite database. Import it with the \
+    command `import` or with `Store::import`, restore that backup into an empty directory, and \
+    give the node a new file";
 
 /// Why a command has changed nothing. It is the same on every member, and so has no text of
 /// SQLite, which varies between versions.

@@ -217,7 +217,7 @@ fn missing_parts(view: &Connection, scratch: &Connection) -> rusqlite::Result<Ve
     let describe = |(name, why): (String, String)| {
         let parts = [" function", " collation", " module", " tokenizer"];
         let can_be_added = parts.iter().any(|it| why.contains(it));
-        let advice = if can_be_added { " (add it in `SqliteMachine::connect`)" } else { "" };
+        let advice = if can_be_added { " (add it in your `connect`)" } else { "" };
         format!("{name}: {why}{advice}")
     };
     Ok(found.into_iter().map(describe).collect())

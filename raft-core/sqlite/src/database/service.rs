@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use raft_core::error::{MachineError, StartError};
 use raft_core::offline::backup::BackupSummary;
-use raft_core::{Node, NodeBuilder};
+use raft_core::{Config, Node, NodeBuilder};
 use rusqlite::Connection;
 
 use crate::database::handle::Database;
@@ -31,6 +31,7 @@ pub struct Service {
     #[cfg_attr(not(feature = "operator"), allow(dead_code, reason = "only operators see it"))]
     pub(crate) command: &'static str,
     pub(crate) definition: Definition,
+    configure: fn(&mut Config),
 }
 
 impl Service {
@@ -48,7 +49,7 @@ impl Service {
             connect: |_| Ok(()),
             is_limited: true,
         };
-        Service { name, command: name, definition }
+        Service { name, command: name, definition, configure: |_| {} }
     }
 
     /// Sets the words that precede an operator's command, such as `notes cluster`, for the advice
@@ -67,6 +68,12 @@ impl Service {
         connect: fn(&mut Connection) -> rusqlite::Result<()>,
     ) -> Service {
         self.definition.connect = connect;
+        self
+    }
+
+    /// Changes settings that have no flag, such as `max_entry_bytes`, however a node is started.
+    pub const fn configure(mut self, configure: fn(&mut Config)) -> Service {
+        self.configure = configure;
         self
     }
 
@@ -136,6 +143,7 @@ impl Service {
         builder: NodeBuilder,
         file: &File,
     ) -> Result<SqliteNode<Statements>, StartError> {
-        Store::start_as(self.definition, builder.members_only(true), file.path.clone()).await
+        let builder = builder.configure(self.configure).members_only(true);
+        Store::start_as(self.definition, builder, file.path.clone()).await
     }
 }

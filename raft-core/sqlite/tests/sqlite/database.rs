@@ -44,6 +44,18 @@ async fn start(site: &Site, service: Service, id: u64) -> Database {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_service_can_raise_the_size_of_a_write() {
+    let name = "x".repeat(2 << 20);
+    let usual = FIRST.temporary().await.unwrap();
+    let refused = usual.execute(OPEN, [&name]).await.unwrap_err();
+    assert!(!refused.may_have_happened(), "{refused}");
+
+    let service = FIRST.configure(|config| config.max_entry_bytes = 4 << 20);
+    let larger = service.temporary().await.unwrap();
+    assert_eq!(larger.execute(OPEN, [&name]).await.unwrap(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn parameters_are_those_of_rusqlite_and_rows_are_typed() {
     let db = FIRST.temporary().await.unwrap();
     let id: i64 = db.write_row(OPEN, ["ada'; DROP TABLE accounts"]).await.unwrap();
