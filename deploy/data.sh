@@ -242,9 +242,10 @@ start_managers() {
 
 # Replaces the cluster by one from the backup that `sender` has at a path.
 replace_cluster() {
-  # A state that the operator has chosen is not compared with the stack's archived log again.
+  # A state that the operator has chosen is not compared with the stack's archived log again. An empty flag
+  # would not hide the bucket, because it leaves the variable in force.
   local unseen=()
-  [[ -z $goes_back ]] || unseen=(--backup-url= --backup-dir=/nowhere)
+  [[ -z $goes_back ]] || unseen=(--env TELEGRAPH_BACKUP_URL= --env TELEGRAPH_BACKUP_DIR=/nowhere)
   for first in $(voter_services); do
     target=$(free_home "$first")
     [[ -z $target ]] || break
@@ -253,8 +254,8 @@ replace_cluster() {
   carry "$1" "/data/$now.incoming"
   stop_managers
   step "restoring $first-1 on $(host_name "$target")"
-  managers_job "${receiver[@]}" --hostname "$first-1" "$(runnable_image "$first")" \
-    restore "/data/$now.incoming" --data-dir "/data/restored-$now" "${unseen[@]}" >/dev/null ||
+  managers_job "${receiver[@]}" "${unseen[@]}" --hostname "$first-1" "$(runnable_image "$first")" \
+    restore "/data/$now.incoming" --data-dir "/data/restored-$now" >/dev/null ||
     refuse "If that names a folder in /backups, give it to deploy/data.sh restore as $(host_name "$target"):FOLDER." \
       "To do without later writes, repeat a restore with the --until that it names, or a recovery with --from."
   remember restoring-options "${moment[*]@Q}${past:+ $past}${identity:+ --identity ${identity@Q}} "

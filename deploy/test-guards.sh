@@ -119,7 +119,8 @@ END
 test_only_a_chosen_moment_is_not_compared_with_the_bucket_and_the_backup_directory() {
   mock_restore compared
   export TELEGRAPH_BACKUP_URL=s3://bucket
-  local source data=$work/compared/data.sh seen='restored-[0-9TZ]+$' unseen='--backup-dir=/nowhere$'
+  local source data=$work/compared/data.sh seen='--mount [^ ]* --hostname .*restored-[0-9TZ]+$'
+  local unseen='TELEGRAPH_BACKUP_URL= --env TELEGRAPH_BACKUP_DIR=/nowhere --hostname'
   touch "$work/own.backup"
   for source in "$work/own.backup" b:/backups 'b:/backups --latest' s3://bucket; do
     read -ra source <<<"$source"
