@@ -336,7 +336,7 @@ impl Applier {
         let took = given.elapsed();
         self.observer.metrics.apply.time(took);
         self.progress.pace().add(Pace::of(Load { commands: entries, bytes }, took));
-        self.add_replay_cost(entries, took);
+        self.add_replay_cost(entries, worked.saturating_add(self.machine.added_time(entries)));
         Ok(committed)
     }
 

@@ -188,6 +188,12 @@ impl Machine {
         self.run(job).await
     }
 
+    /// Returns the time that the test kit adds to the work on this many entries.
+    pub(crate) fn added_time(&self, entries: usize) -> Duration {
+        let each = self.apply_time.as_ref().map_or(Duration::ZERO, |time| *time.borrow());
+        each.saturating_mul(u32::try_from(entries).unwrap_or(u32::MAX))
+    }
+
     /// Returns the number of queued jobs and the capacity of the queue.
     pub(crate) fn waiting(&self) -> (u64, u64) {
         let free = lock(&self.shared.jobs).as_ref().map_or(JOBS, mpsc::Sender::capacity);

@@ -14,8 +14,8 @@ const REPLAY_TIME: Duration = Duration::from_secs(10);
 /// state would otherwise be written all the time.
 const SNAPSHOT_BYTES_PER_SECOND: u64 = 10_000_000;
 
-/// Number of entries whose mean time stands for those that an earlier run has applied.
-const SAMPLE_ENTRIES: u64 = 100;
+/// Time of work from which its mean stands for the entries that an earlier run has applied.
+const SAMPLE_TIME: Duration = Duration::from_secs(1);
 
 /// Smallest size of replies that calls for a snapshot. They are dropped in files of this size.
 const REPLY_BYTES_MIN: u64 = 1 << 20;
@@ -64,7 +64,7 @@ impl ReplayCost {
     /// Counts a batch, and returns whether a snapshot is to be requested.
     pub(super) fn add(&mut self, entries: usize, time: Duration, reply_bytes: u64) -> bool {
         self.tally.entries += entries as u64;
-        self.tally.time += time;
+        self.tally.time = self.tally.time.saturating_add(time);
         self.tally.reply_bytes += reply_bytes;
 
         let is_due = self.tally.reply_bytes >= self.reply_limit || self.takes_too_long();
@@ -75,15 +75,16 @@ impl ReplayCost {
         true
     }
 
-    /// Returns the number of entries since the last snapshot.
+    /// Returns the number of entries since the last snapshot, or since this start if that is later.
     pub(super) fn entries(&self) -> u64 {
-        self.tally.earlier_entries + self.tally.entries
+        self.tally.entries
     }
 
     fn takes_too_long(&self) -> bool {
-        let mut seconds = self.tally.time.as_secs_f64();
-        if self.tally.entries >= SAMPLE_ENTRIES {
-            seconds *= self.entries() as f64 / self.tally.entries as f64;
+        let Tally { earlier_entries, entries, time, .. } = self.tally;
+        let mut seconds = time.as_secs_f64();
+        if time >= SAMPLE_TIME {
+            seconds *= (earlier_entries + entries) as f64 / entries.max(1) as f64;
         }
         seconds >= REPLAY_TIME.as_secs_f64()
             && seconds >= (self.offers.newest_bytes() / SNAPSHOT_BYTES_PER_SECOND) as f64
@@ -120,7 +121,8 @@ mod tests {
     #[test]
     fn the_entries_of_earlier_runs_count_once_enough_have_been_timed() {
         let mut cost = behind(1000, 40_000);
-        assert_eq!(due_after(&mut cost, MILLISECOND, 30), Some(SAMPLE_ENTRIES));
+        assert_eq!(due_after(&mut cost, MILLISECOND, 30), Some(1000));
+        assert_eq!(cost.entries(), 1000, "the earlier ones must not end a rollback");
         cost.clear();
         assert_eq!(due_after(&mut cost, MILLISECOND, 30), Some(10_000));
     }
