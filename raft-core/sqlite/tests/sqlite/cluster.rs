@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use raft_core::command::codec;
-use raft_core::error::{CommandError, ProposeError, StartError};
+use raft_core::error::{CommandError, ProposeError, ReadError, StartError};
 use raft_core::{Context, Position, ReadLevel, Tls};
 use raft_core_client::discovery::Discovery;
 use raft_core_client::{Client, ClientConfig};
@@ -161,7 +161,12 @@ async fn a_file_that_was_set_back_answers_no_read() {
     join(&node, "2", "bob").await.unwrap();
 
     set_back(&other, &copy);
-    assert_fails(node.read(PATIENCE, |_| Ok(())).await, "restart the node");
+    let why = match node.read(PATIENCE, |_| Ok(())).await.unwrap_err() {
+        // An entry of the node's own, such as the log time, has met the file first.
+        Error::Read(ReadError::Stopped(_)) => node.node().stopped().await.to_string(),
+        refusal => refusal.to_string(),
+    };
+    assert!(why.contains("restart the node"), "{why}");
     node.node().halt().await;
     drop((node, other));
 

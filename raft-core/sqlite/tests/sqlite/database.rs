@@ -3,6 +3,7 @@
 use std::fs;
 use std::sync::Arc;
 
+use raft_core::ReadLevel;
 use raft_core_client::discovery::Discovery;
 use raft_core_client::{Client, ClientConfig};
 use raft_core_sqlite::{
@@ -88,7 +89,8 @@ async fn parameters_are_those_of_rusqlite_and_rows_are_typed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mistaken_call_is_explained_and_never_proposed() {
     let db = FIRST.temporary().await.unwrap();
-    let before = db.node().applied();
+    let position = async || db.read_at(ReadLevel::Linearizable, |_| Ok(())).await.unwrap().position;
+    let before = position().await;
     assert_fails(db.execute(OPEN, ("a", "b")).await, "Wrong number of parameters");
     assert_fails(db.execute("DELETE FROM tags", [1]).await, "Wrong number of parameters");
     assert_fails(db.execute("SELECT :a", named_params! {":b": 1}).await, ":b");
@@ -103,7 +105,7 @@ async fn a_mistaken_call_is_explained_and_never_proposed() {
     let typo = db.transaction([sql(OPEN, ["ada"]), sql("SELECT lenght(1)", ())]).await.unwrap_err();
     assert_eq!(typo.sqlite_code(), Some(ffi::SQLITE_ERROR));
     assert!(typo.to_string().contains("statement 1: no such function: lenght"), "{typo}");
-    assert_eq!(db.node().applied(), before);
+    assert_eq!(position().await, before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
