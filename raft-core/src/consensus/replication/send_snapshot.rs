@@ -26,6 +26,9 @@ const READ_AHEAD: usize = 16;
 /// restores its state machine before it replies.
 const FINISH_FACTOR: u32 = 30;
 
+/// Pause before a member that is busy with another transfer is asked again.
+const BUSY_PAUSE: Duration = Duration::from_millis(50);
+
 /// Sends a snapshot. It does not use openraft's deadline, which applies to a single chunk and is
 /// too short for a whole transfer.
 pub(crate) async fn send(
@@ -140,7 +143,13 @@ async fn ask_offset(
         meta: Some(file.meta.clone()),
     };
     let mut client = peer.client().await?;
-    Ok(client.snapshot_offset(request).await.map_err(|status| peer.failed(status))?.into_inner())
+    loop {
+        match client.snapshot_offset(request.clone()).await {
+            // The member is still installing what an interrupted transfer has brought.
+            Err(status) if status.code() == Code::Aborted => tokio::time::sleep(BUSY_PAUSE).await,
+            reply => return Ok(reply.map_err(|status| peer.failed(status))?.into_inner()),
+        }
+    }
 }
 
 async fn feed(
