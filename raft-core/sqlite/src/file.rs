@@ -46,6 +46,8 @@ pub(crate) fn check_temporary_files() -> Result<(), Error> {
 pub(crate) struct File {
     pub(crate) path: PathBuf,
     pub(crate) definition: Definition,
+    /// Whether anybody will read the file after a crash.
+    is_kept: bool,
 }
 
 impl File {
@@ -57,7 +59,13 @@ impl File {
             return Err(Error::File(why));
         }
         // SQLite never takes an absolute path for a URI, or for a database in memory.
-        Ok(File { path: std::path::absolute(path).map_err(Error::io)?, definition })
+        let path = std::path::absolute(path).map_err(Error::io)?;
+        Ok(File { path, definition, is_kept: true })
+    }
+
+    /// Describes the database of a trial, which is deleted afterwards and so needs no syncs.
+    pub(crate) fn disposable(path: &Path, definition: Definition) -> Result<File, Error> {
+        Ok(File { is_kept: false, ..File::new(path, definition)? })
     }
 
     pub(crate) fn open(&self) -> rusqlite::Result<Connection> {
@@ -113,7 +121,7 @@ impl File {
         // or damage its file. Raft's log makes each write durable, so checkpoints alone must sync.
         db.busy_timeout(LOCK_WAIT)?;
         let _ = db.progress_handler(0, None::<fn() -> bool>);
-        db.execute_batch("PRAGMA synchronous = NORMAL")?;
+        db.pragma_update(None, "synchronous", if self.is_kept { "NORMAL" } else { "OFF" })?;
         Ok(db)
     }
 }

@@ -61,7 +61,7 @@ pub(crate) fn check(
     migrated: Migrated,
     room: &Path,
 ) -> Result<(), Error> {
-    let empty = File::new(&room.join("empty.db"), build)?;
+    let empty = File::disposable(&room.join("empty.db"), build)?;
     let mut problems = inspection::problems(view)?;
     problems.extend(inspection::too_wide(view)?);
     problems.extend(missing_parts(view, &empty.scratch()?)?);
@@ -78,7 +78,7 @@ pub(crate) fn check(
     damage.retain(|it| it != "ok");
     refuse(&damage)?;
 
-    let file = File::new(&room.join("copy.db"), build)?;
+    let file = File::disposable(&room.join("copy.db"), build)?;
     let mut copy = Writer::open(&file)?;
     match image::stream(view, migrated, |image| copy.replace(&file, Some(image), &[])) {
         Err(Error::Sqlite(error)) if deterministic_code(&error).is_some() => {
