@@ -35,7 +35,8 @@ NO_PATHS = re.compile(
     r"|Handle::current|(clap|i64|rustls|schemars|serde_json|tokio|url|uuid)::"
 )
 
-FLAG = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]+")
+# "The --discovery options" are a family of flags.
+FLAG = re.compile(r"(?<![\w-])--(?!discovery options)[a-z][a-z0-9-]+")
 VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
 FLAG_IN_HELP = re.compile(r"^ +(?:-\w, )?(--[a-z][a-z0-9-]+)", re.MULTILINE)
 COMMANDS_IN_HELP = re.compile(r"^(?!Options|Arguments|Usage)[A-Z].*:\n((?:  .*\n)+)", re.MULTILINE)
@@ -81,7 +82,7 @@ def lost_from_programs(text: str, old: Path, new: Path) -> list[str]:
 
 def words_of_product(root: Path) -> set[str]:
     """Returns the words in the sources of libraries and programs, and in what deploys them."""
-    folders = [folder for folder in root.iterdir() if folder.name != "target"]
+    folders = [folder for folder in root.iterdir() if folder.name not in {"target", "benches"}]
     files = [file for folder in folders for file in folder.glob("**/src/**/*.rs")]
     files += [it for it in (root / "deploy").rglob("*") if it.suffix in {".sh", ".yml", ".yaml"}]
     files = [it for it in files if not re.search(r"\btests?\b", str(it.relative_to(root)))]
