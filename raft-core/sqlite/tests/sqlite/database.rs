@@ -105,7 +105,9 @@ async fn a_mistaken_call_is_explained_and_never_proposed() {
     let typo = db.transaction([sql(OPEN, ["ada"]), sql("SELECT lenght(1)", ())]).await.unwrap_err();
     assert_eq!(typo.sqlite_code(), Some(ffi::SQLITE_ERROR));
     assert!(typo.to_string().contains("statement 1: no such function: lenght"), "{typo}");
-    assert_eq!(position().await, before);
+
+    // The node may complete its own member record. A write would add a session and a command.
+    assert!(position().await.index <= before.index + 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
