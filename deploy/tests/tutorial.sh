@@ -74,10 +74,11 @@ step_seats_install() {
 
 step_seats_spread() {
   unlabel_seats 2 a
-  taught b 'docker container prune --force --filter label=com.docker.swarm.service.name=seats_nodeN' nodeN=node2
-  taught b 'docker volume rm seats_dataN' dataN=data2
   label_seats 2 b
   wait_until "node2 to vote" seats_at b health
+  # Only host a has outdated data of a node.
+  taught a 'docker container prune --force --filter label=com.docker.swarm.service.name=seats_nodeN' nodeN=node2
+  taught a 'docker volume rm seats_dataN' dataN=data2
   unlabel_seats 3 a
   label_seats 3 c
   seats_are_back
