@@ -13,6 +13,7 @@ use raft_core::command::codec;
 use raft_core::error::MachineError;
 use redb::{Key, TypeName, Value};
 use serde::de::DeserializeOwned;
+use smallvec::SmallVec;
 
 /// Compares two encoded keys. Returns `None` if one cannot be decoded.
 pub(crate) type Compare = fn(&[u8], &[u8]) -> Option<Ordering>;
@@ -104,8 +105,10 @@ impl Key for TableKey {
 }
 
 /// A key in the order of its table. Every use must be within [`comparing`].
+///
+/// A short key lies inline, which spares a search in a tree one cache miss at each level.
 #[derive(Clone)]
-pub(crate) struct SortedKey(pub(crate) Box<[u8]>);
+pub(crate) struct SortedKey(pub(crate) SmallVec<[u8; 32]>);
 
 impl Ord for SortedKey {
     fn cmp(&self, other: &SortedKey) -> Ordering {

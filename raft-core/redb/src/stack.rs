@@ -178,7 +178,7 @@ impl<'a> Level<'a> {
             let Some((key, stored)) = rows.next().transpose()? else { return Ok(None) };
             let key = SortedKey(key.into());
             match (above.gap_at(&key), end) {
-                (None, _) => return Ok(Some((key.0.into(), stored))),
+                (None, _) => return Ok(Some((key.0.into_vec(), stored))),
                 (Some(gap), End::Front) => bounds[0] = Excluded(gap.last.0.to_vec()),
                 (Some(gap), End::Back) => bounds[1] = Excluded(gap.first.0.to_vec()),
             }
