@@ -7,11 +7,11 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 use raft_core::error::StartError;
 use raft_core::{Node, NodeBuilder};
-use telegraph_proto::admin::RunSqlRequest;
 use telegraph_proto::admin::inspection_service_client::InspectionServiceClient;
+use telegraph_proto::admin::{JsonChunk, RunSqlRequest};
 use tonic::Status;
 
-use crate::admin::query::LocalNode;
+use crate::admin::query::{LocalNode, NotServing};
 use crate::embedded::error::Error;
 use crate::embedded::inspection::RunSql;
 use crate::embedded::listing::print;
@@ -23,6 +23,9 @@ use crate::settings::DataDir;
 
 /// Time for an answer. It outlasts the node's own wait for a leader, and a long query.
 const TIMEOUT: Duration = Duration::from_mins(5);
+
+const UNKNOWN_OUTCOME: &str = "the outcome is unknown, because the node has not answered. The \
+    statements may still be applied, so check before you run them again";
 
 /// Works like [`Operator::start`], and lets the admin socket take SQL.
 pub async fn start<N: AsRef<Node>, F: Future<Output = Result<N, StartError>>>(
@@ -38,26 +41,53 @@ pub async fn start<N: AsRef<Node>, F: Future<Output = Result<N, StartError>>>(
 pub async fn send(operator: &Operator, data: &DataDir, sql: String, is_write: bool) -> ExitCode {
     let program = operator.program;
     let node = LocalNode { program, data_dir: data.path(), limit: TIMEOUT };
-    let request = RunSqlRequest { sql, is_write };
     let sending = async {
-        let lines = node.call(async |to| {
-            // The node limits the rows, but their JSON can be several times as long.
-            let mut client = InspectionServiceClient::new(to).max_decoding_message_size(usize::MAX);
-            client.run_sql(request).await.map_err(|status| honest(status, is_write))
-        });
-        print(program, stream::iter([Ok(lines.await?)]).boxed()).await
+        let lines = ask(&node, RunSqlRequest { sql, is_write }).await?;
+        print(program, stream::iter([Ok(lines)]).boxed()).await
     };
     sending.await.map_or_else(|error| report(program.name, &error), |()| ExitCode::SUCCESS)
 }
 
-/// Says that a write may have happened if the connection has failed. The node's own answers have no
-/// source.
-fn honest(status: Status, is_write: bool) -> Status {
-    if !is_write || status.source().is_none() {
-        return status;
+/// Returns the node's answer. If none comes, the error says that a write may have happened.
+async fn ask(node: &LocalNode, request: RunSqlRequest) -> anyhow::Result<JsonChunk> {
+    let is_write = request.is_write;
+    let answer = node.call(async |to| {
+        // The node limits the rows, but their JSON can be several times as long.
+        let mut client = InspectionServiceClient::new(to).max_decoding_message_size(usize::MAX);
+
+        // Only a failed connection has a source. The node's own answers have none.
+        client.run_sql(request).await.map_err(|status| match status.source() {
+            Some(_) if is_write => Status::unknown(UNKNOWN_OUTCOME),
+            _ => status,
+        })
+    });
+    answer.await.map_err(|error| match error.downcast_ref() {
+        Some(NotServing::Silent { .. }) if is_write => anyhow::Error::msg(UNKNOWN_OUTCOME),
+        _ => error,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admin::query::is_unreachable;
+    use crate::admin::socket::listen;
+    use crate::program::Program;
+
+    #[tokio::test]
+    async fn a_write_to_a_frozen_node_has_an_unknown_outcome() {
+        let directory = tempfile::tempdir().unwrap();
+        let _never_accepting = listen(directory.path()).unwrap();
+        let node = LocalNode {
+            program: Program::service("shop"),
+            data_dir: directory.path().into(),
+            limit: Duration::from_millis(50),
+        };
+        let request = |is_write| RunSqlRequest { sql: "SELECT 1".into(), is_write };
+
+        let write = ask(&node, request(true)).await.unwrap_err();
+        assert_eq!(write.to_string(), UNKNOWN_OUTCOME);
+        assert!(!is_unreachable(&write));
+        assert!(is_unreachable(&ask(&node, request(false)).await.unwrap_err()));
     }
-    Status::unknown(
-        "the outcome is unknown, because the node has not answered. The statements may still be \
-         applied, so check before you run them again",
-    )
 }
