@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 
+use crate::cli::command_line::quoted;
 use crate::program::Program;
 
 /// Returns the files named `*.backup` or `*.backup.age` below a directory. Blocks.
@@ -55,14 +56,15 @@ pub(in crate::backup) fn veto(
     has_backups: Result<bool, String>,
 ) -> Option<String> {
     let shown = location.display();
+    let argument = quoted(&[shown.to_string()]);
     match has_backups {
         Ok(false) => None,
         Ok(true) => Some(format!(
             "{shown} holds backups, so no new, empty cluster is formed. If the data still exists, \
              mount it or start the {noun}s that have it; if they run, correct this {noun}'s \
              --discovery-host. If the data is lost, stop one waiting {noun}, move its data \
-             directory aside, and run `{command} restore {shown}` there. To begin without the old \
-             data, move the backups away, or set --wait-for-restore false"
+             directory aside, and run `{command} restore {argument}` there. To begin without the \
+             old data, move the backups away, or set --wait-for-restore false"
         )),
         Err(error) => Some(format!(
             "no new cluster is formed until {kind} can be read ({error}), because it may hold \
