@@ -73,7 +73,6 @@ pub mod tour {}
 /// [backups]: crate::guide#other-documents
 /// [evolution]: crate::guide::evolution
 /// [if-a-build-is-refused]: crate::guide::evolution#if-a-build-is-refused
-/// [rights]: crate::guide::cluster#certificates
 /// [runbook]: crate::guide#other-documents
 /// [slow-and-large-states]: crate::guide::guarantees#slow-and-large-states
 /// [storing-json]: crate::guide::recipes#storing-json

@@ -27,8 +27,7 @@ impl DiskCopy {
     }
 
     /// Returns `true` if all other members have met a later start than that of the copy. Only then
-    /// can they notice that the data is outdated (see "Faults of the network and of members" in the
-    /// guarantees of raft-core).
+    /// can they notice that the data is outdated.
     pub(crate) fn is_outdated(&self, world: &World, id: NodeId) -> bool {
         let own = self.node_id.to_string();
         let has_met = |other: NodeId| {
