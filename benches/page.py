@@ -182,12 +182,16 @@ def against_hiqlite(run: Run) -> str:
 
 def operations(run: Run) -> str:
     """The program prints all rows of one size before those of the next."""
+
+    def ratio(row: dict[str, str]) -> str:
+        return spread(row["ratio"], row["lowest"], row["highest"]) + "†" * (row["rounds"] == "1")
+
     rows = first_table(run.texts["operations"])
     large = {row["operation"]: row for row in rows}
     lines = []
     for usual in (row for row in rows if row["scale"] == rows[0]["scale"]):
         both = [usual, large[usual["operation"]]]
-        figures = [number(row[column]) for row in both for column in ["ours", "ratio"]]
+        figures = [cell for row in both for cell in [number(row["ours"]), ratio(row)]]
         size = re.sub(r"\d+", lambda it: f"{int(it[0]):,}", usual["input"])
         lines.append([usual["operation"], usual["baseline"], size, *figures])
     return table(["operation", "baseline", "usual input", "usual", "ratio", "tenfold", "ratio"], lines, texts=3)

@@ -14,15 +14,18 @@ use tokio::time::sleep_until;
 
 use crate::cluster::Cluster;
 
-pub(crate) const VALUE_BYTES: usize = 256;
 /// Number of distinct keys. It keeps the maps at one size, regardless of a system's speed.
 const KEYS: u64 = 10_000;
+/// Distance between the keys of consecutive writes. It has no factor in common with `KEYS`, so
+/// all keys are visited, and it scatters the writes of a batch over the pages.
+const STRIDE: u64 = 6_173;
 
 /// Parameters of a measurement.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Load {
     /// Number of writes under way.
     pub(crate) callers: u32,
+    pub(crate) value_bytes: u16,
     pub(crate) warm_up: Duration,
     pub(crate) window: Duration,
 }
@@ -46,7 +49,7 @@ pub(crate) struct Measured {
 /// State shared by the callers.
 struct Shared<C> {
     cluster: C,
-    callers: u32,
+    load: Load,
     window: Range<Instant>,
     /// Number of callers that have not finished their measured writes.
     measuring: AtomicU32,
@@ -64,11 +67,11 @@ struct Series {
 /// read back.
 pub(crate) async fn run(cluster: impl Cluster, load: Load) -> anyhow::Result<Measured> {
     // The warm-up begins when the cluster accepts writes.
-    write(&cluster, 0).await.context("the first write failed")?;
+    write(&cluster, load, 0).await.context("the first write failed")?;
     let (origin, system_origin) = (Instant::now(), SystemTime::now());
     let window = origin + load.warm_up..origin + load.warm_up + load.window;
     let measuring = AtomicU32::new(load.callers);
-    let shared = Arc::new(Shared { cluster, callers: load.callers, window, measuring });
+    let shared = Arc::new(Shared { cluster, load, window, measuring });
     let mut callers = JoinSet::new();
     for caller in 0..load.callers {
         callers.spawn(call(Arc::clone(&shared), caller));
@@ -86,7 +89,7 @@ pub(crate) async fn run(cluster: impl Cluster, load: Load) -> anyhow::Result<Mea
     // The load lasts beyond the window, until the last caller has its reply.
     let busy_processors =
         (processor_time()? - processor_before).div_duration_f64(started.elapsed());
-    verify(&shared.cluster).await?;
+    verify(&shared.cluster, load).await?;
 
     latencies.sort_unstable();
     let writes = latencies.len();
@@ -105,8 +108,8 @@ pub(crate) async fn run(cluster: impl Cluster, load: Load) -> anyhow::Result<Mea
 async fn call(shared: Arc<Shared<impl Cluster>>, caller: u32) -> anyhow::Result<Series> {
     let mut number = u64::from(caller);
     let mut next = || {
-        number += u64::from(shared.callers);
-        write(&shared.cluster, number)
+        number += u64::from(shared.load.callers);
+        write(&shared.cluster, shared.load, number)
     };
     let mut now = Instant::now();
     while now < shared.window.start {
@@ -127,27 +130,27 @@ async fn call(shared: Arc<Shared<impl Cluster>>, caller: u32) -> anyhow::Result<
 }
 
 /// Writes the key and value with this number, and returns the time of the reply.
-async fn write(cluster: &impl Cluster, number: u64) -> anyhow::Result<Instant> {
-    cluster.write(key(number), value(number)).await?;
+async fn write(cluster: &impl Cluster, load: Load, number: u64) -> anyhow::Result<Instant> {
+    cluster.write(key(number), value(load, number)).await?;
     Ok(Instant::now())
 }
 
 /// Checks that the writes went to the leader, and that a write reaches the map.
-async fn verify(cluster: &impl Cluster) -> anyhow::Result<()> {
+async fn verify(cluster: &impl Cluster, load: Load) -> anyhow::Result<()> {
     ensure!(cluster.is_leader_unchanged().await, "the leader has changed");
-    write(cluster, u64::MAX).await?;
+    write(cluster, load, u64::MAX).await?;
     let found = cluster.read(&key(u64::MAX)).await?;
-    ensure!(found == Some(value(u64::MAX)), "an acknowledged write is not in the map");
+    ensure!(found == Some(value(load, u64::MAX)), "an acknowledged write is not in the map");
     Ok(())
 }
 
 /// Returns a key of 8 bytes.
 fn key(number: u64) -> String {
-    format!("{:08}", number % KEYS)
+    format!("{:08}", number % KEYS * STRIDE % KEYS)
 }
 
-fn value(number: u64) -> Vec<u8> {
-    number.to_le_bytes().repeat(VALUE_BYTES / size_of::<u64>())
+fn value(load: Load, number: u64) -> Vec<u8> {
+    number.to_le_bytes().into_iter().cycle().take(load.value_bytes.into()).collect()
 }
 
 fn processor_time() -> anyhow::Result<Duration> {

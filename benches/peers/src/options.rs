@@ -22,6 +22,9 @@ pub(crate) struct Options {
     /// Duration of one measurement, without the warm-up; from 0.1 to 60.
     #[arg(long, default_value = "1.5", value_parser = parse_seconds)]
     seconds: Duration,
+    /// Size of a value.
+    #[arg(long, default_value_t = 256, value_parser = value_parser!(u16).range(8..))]
+    value_bytes: u16,
     /// Runs one round of half a second, to check that the program works.
     #[arg(long, conflicts_with_all = ["rounds", "seconds"])]
     quick: bool,
@@ -48,10 +51,9 @@ impl Options {
     }
 
     pub(crate) fn load(&self, callers: u32) -> Load {
-        match self.quick {
-            true => Load { callers, warm_up: QUICK_WARM_UP, window: QUICK_WINDOW },
-            false => Load { callers, warm_up: WARM_UP, window: self.seconds },
-        }
+        let (warm_up, window) =
+            if self.quick { (QUICK_WARM_UP, QUICK_WINDOW) } else { (WARM_UP, self.seconds) };
+        Load { callers, value_bytes: self.value_bytes, warm_up, window }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Formatter};
 
-use crate::load::{Load, Measured, VALUE_BYTES};
+use crate::load::{Load, Measured};
 use crate::system::{AIMS, System};
 use crate::trace::{SYNC_CALLS, SYNC_DELAY, Traced};
 
@@ -78,8 +78,9 @@ impl fmt::Display for Report {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         writeln!(
             out,
-            "Writes of {VALUE_BYTES} bytes, medians over the rounds. Rounds: {}. Window: {:?}. \
+            "Writes of {} bytes, medians over the rounds. Rounds: {}. Window: {:?}. \
              Warm-up: {:?}. Processors: {}.\n",
+            self.load.value_bytes,
             self.rounds,
             self.load.window,
             self.load.warm_up,

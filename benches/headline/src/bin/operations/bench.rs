@@ -23,7 +23,7 @@ pub(crate) struct Extent {
     #[arg(long, default_value = "3", value_parser = value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// Time after which no further round begins for a figure, in seconds.
-    #[arg(long, default_value = "10", value_name = "SECONDS")]
+    #[arg(long, default_value = "30", value_name = "SECONDS")]
     budget: u64,
     /// Duration of one turn under load, in seconds.
     #[arg(long, default_value = "1", value_parser = value_parser!(u64).range(1..=60))]

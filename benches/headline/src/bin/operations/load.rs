@@ -58,15 +58,25 @@ impl Side {
 }
 
 /// Lets our side and the baseline take turns, and adds their rates to the figure.
-pub(crate) async fn compare(bench: &Bench, mut figure: Figure, sides: [Side; 2]) -> Result<Figure> {
+pub(crate) async fn compare(bench: &Bench, figure: Figure, sides: [Side; 2]) -> Result<Figure> {
+    compare_in(bench.window, bench, figure, sides).await
+}
+
+/// Works like [`compare`], with turns of this duration.
+pub(crate) async fn compare_in(
+    window: Duration,
+    bench: &Bench,
+    mut figure: Figure,
+    sides: [Side; 2],
+) -> Result<Figure> {
     let mut seeds = Random::new(1);
     for round in bench.rounds() {
         let mut rates = [0.0; 2];
         for index in in_turn([0, 1], round) {
             // What the other side has written must not reach the disk during this turn.
             rustix::fs::sync();
-            let _warm_up = sides[index].rate(bench.window / 5, &mut seeds).await?;
-            rates[index] = sides[index].rate(bench.window, &mut seeds).await?;
+            let _warm_up = sides[index].rate(window / 5, &mut seeds).await?;
+            rates[index] = sides[index].rate(window, &mut seeds).await?;
         }
         figure.add(rates[0], rates[1]);
     }

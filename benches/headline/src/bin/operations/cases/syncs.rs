@@ -6,9 +6,12 @@ use rusqlite::Connection;
 
 use crate::bench::Bench;
 use crate::figure::Figure;
-use crate::load::{Side, compare};
+use crate::load::{Side, compare_in};
 use crate::members::{Site, halt, leader};
 use crate::pairs::{Pairs, TIMEOUT, Table as _, VALUE_BYTES, pair};
+
+/// Factor of the turns' duration. A turn must contain several restarts of the WAL.
+const WINDOWS: u32 = 5;
 
 pub(super) async fn measure(bench: &Bench) -> Result<Vec<Figure>> {
     let (synced, ours) = start::<true>(bench).await?;
@@ -16,7 +19,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Vec<Figure>> {
 
     let input = format!("{} rows", bench.rows());
     let figure = Figure::new("typed writes, per second", &input, "without SQLite's syncs");
-    let figure = compare(bench, figure, [ours, baseline]).await?;
+    let figure = compare_in(bench.window * WINDOWS, bench, figure, [ours, baseline]).await?;
 
     halt(&synced).await;
     halt(&unsynced).await;
