@@ -18,6 +18,9 @@ use crate::stored::sqlite::{attempt, play};
 const BEFORE: &str = "3";
 const AFTER: &str = "4";
 
+/// What the release says about data that it cannot read.
+const REASONS: [&str; 2] = ["with a newer program", "the types differ from the stored data"];
+
 /// Writes that get another rowid if they are applied twice.
 const GRANTS: [&str; 3] = [
     "a: INSERT INTO grants VALUES ('alice', 2) RETURNING rowid",
@@ -106,8 +109,10 @@ fn check_untouched(root: &Path, dump: &Value) {
 fn refusals(root: &Path) -> [String; 2] {
     [AFTER, BEFORE].map(|build| {
         let output = attempt(root, Old, build, &["dump"]);
-        assert!(!output.status.success(), "build {build} of the release: {}", shown(&output));
-        shown(&output)
+        let refusal = shown(&output);
+        let has_reason = REASONS.iter().any(|reason| refusal.contains(reason));
+        assert!(!output.status.success() && has_reason, "build {build} of the release: {refusal}");
+        refusal
     })
 }
 
