@@ -16,7 +16,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     ];
     let bundle = format!("raft-backup-chain1\n2 {}\nab1 {}\nc\n", names[0], names[4]);
     let listing = names.join("\n");
-    let moments = ["T2-I434", "2027-01-02T14:05:00+01:00", "20270102T130500Z", "1798895100000"];
+    let moments = ["T2-I434", "2027-01-02T14:05:00+01:00", "1798895100000"];
     [names[0], listing.as_str(), bundle.as_str()]
         .into_iter()
         .chain(moments)
