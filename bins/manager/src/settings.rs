@@ -54,20 +54,20 @@ pub(crate) struct Settings {
     /// Directory for a second admin socket, which can be shared without exposing the data.
     #[arg(long, value_name = "DIR", help_heading = "Addresses")]
     pub(crate) socket_dir: Option<PathBuf>,
-    /// Number of this manager in the fixed list of --member, which also gives the ports at which it
-    /// listens.
-    #[arg(long, value_name = "ID", help_heading = "Fixed member list")]
+    /// Number of this manager in the static list of --member, which also gives the ports at which
+    /// it listens.
+    #[arg(long, value_name = "ID", help_heading = "Static member list")]
     pub(crate) node_id: Option<u64>,
-    /// Manager of a cluster with a fixed list: ID=RAFT_HOST:PORT/REST_HOST:PORT, instead of --name
+    /// Manager of a cluster with a static list: ID=RAFT_HOST:PORT/REST_HOST:PORT, instead of --name
     /// and --bootstrap-expect. Repeat this for every manager, including this one. All managers need
     /// the same list. In the environment, separate the members by commas; in the file, use a list
     /// named `members`.
     #[arg(long = "member", env = "TELEGRAPH_MEMBERS", value_name = "ID=RAFT/REST")]
-    #[arg(value_delimiter = ',', help_heading = "Fixed member list")]
+    #[arg(value_delimiter = ',', help_heading = "Static member list")]
     pub(crate) members: Vec<MemberFlag>,
     /// Id of the running cluster that this manager joins, after `member add` has admitted it. Only
-    /// with a fixed list, which needs this manager and at least one other.
-    #[arg(long, value_name = "ID", help_heading = "Fixed member list")]
+    /// with a static list, which needs this manager and at least one other.
+    #[arg(long, value_name = "ID", help_heading = "Static member list")]
     pub(crate) join_cluster: Option<ClusterFlag>,
     /// Time without a heartbeat after which a user is offline [default: 15s].
     #[arg(long, value_name = "TIME", help_heading = "Accounts and sessions")]
@@ -193,7 +193,7 @@ impl Settings {
         Ok(config)
     }
 
-    /// Configures a manager of a fixed list. It listens at the ports of the list.
+    /// Configures a manager of a static list. It listens at the ports of the list.
     fn list_members(&self, config: &mut ManagerConfig) -> Result<(), WrongSettings> {
         let node = &self.node;
         let searches = node.name.is_some()
@@ -203,12 +203,12 @@ impl Settings {
             || node.has_discovery();
         require(
             !searches,
-            "--node-id and --member belong to a fixed list of managers; --name, \
+            "--node-id and --member belong to a static list of managers; --name, \
              --bootstrap-expect, --advertise and --discovery-… to one that finds the others by \
              itself: give only those of one kind",
         )?;
         let is_whole = self.node_id.is_some() && !self.members.is_empty();
-        require(is_whole, "a fixed list of managers needs both --node-id and --member")?;
+        require(is_whole, "a static list of managers needs both --node-id and --member")?;
         require(
             !config.node.never_votes || self.join_cluster.is_some(),
             "--never-votes needs --join-cluster, because all first members of a list vote",

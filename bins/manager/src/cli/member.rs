@@ -1,4 +1,4 @@
-//! `member`: the common commands, and `add` for a fixed list of managers.
+//! `member`: the common commands, and `add` for a static list of managers.
 
 use std::process::ExitCode;
 
@@ -14,7 +14,7 @@ use crate::settings::members::MemberFlag;
 pub(crate) enum MemberCommand {
     #[command(flatten)]
     Common(member::MemberCommand),
-    /// Admit a manager of a fixed list (--member). It receives the data, but has no vote until it
+    /// Admit a manager of a static list (--member). It receives the data, but has no vote until it
     /// is promoted. A manager with a name (--name) needs no such command: start it, and it joins.
     Add {
         /// The new manager.

@@ -10,7 +10,7 @@ use crate::settings::Settings;
 pub(crate) struct DestinationArgs {
     #[command(flatten)]
     pub(crate) settings: Settings,
-    /// With a fixed list: number of earlier clusters that were made from the same backup and have
+    /// With a static list: number of earlier clusters that were made from the same backup and have
     /// run.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     attempt: u64,

@@ -23,7 +23,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Plans a fixed list of managers with open registration, cheap password hashes and generous
+    /// Plans a static list of managers with open registration, cheap password hashes and generous
     /// limits on logins.
     pub fn new(count: u64, ip: Ipv4Addr, directory: TempDir) -> anyhow::Result<Self> {
         let authority = generate_authority()?;

@@ -162,7 +162,7 @@ impl System {
         self.password_file(name).with_extension("screen")
     }
 
-    /// Returns only the settings that a manager needs as one of this fixed list.
+    /// Returns only the settings that a manager needs as one of this static list.
     pub fn settings(&self, number: usize) -> Vec<String> {
         let (data, certificates) = (self.data(number), self.root.join("certs"));
         let mut settings = self.ports[number - 1].settings(text(&data), text(&certificates));

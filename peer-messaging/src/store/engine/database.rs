@@ -82,7 +82,7 @@ impl Files {
         }
         let wal = LockedFile::lock(&wal)?;
         if path.symlink_metadata().is_err_and(|it| it.kind() == ErrorKind::NotFound) {
-            // redb 4.6 refuses for ever a file whose creation was interrupted, so the file gets its
+            // redb refuses for ever a file whose creation was interrupted, so the file gets its
             // name afterwards.
             let unfinished = path.with_added_extension("new");
             let file = LockedFile::lock(&unfinished)?;

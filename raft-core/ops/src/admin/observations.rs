@@ -180,7 +180,7 @@ fn alarms(health: StorageHealth, Program { command, noun, .. }: Program) -> Vec<
     }
     if health.replica_differs && !health.is_fenced {
         let detail = format!(
-            "differs from the leader's. Rebuild a {noun} that is fenced. If none is, no majority \
+            "differs from the leader's. Replace a {noun} that is fenced. If none is, no majority \
              has agreed: back up every {noun}, and see Diverged replicas in the operations guide"
         );
         raise("data", &detail);

@@ -38,7 +38,7 @@ use crate::program::Program;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Returns the member to restore. One that finds the others by itself forms a cluster alone, and
-/// the others join it. Those of a fixed list are all restored.
+/// the others join it. Those of a static list are all restored.
 pub fn wanted(node: Config, attempt: u64) -> Restore {
     match node.assembly {
         None => Restore {

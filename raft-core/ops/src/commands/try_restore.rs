@@ -32,7 +32,7 @@ pub struct TrialFlags {
     /// Let --try-restore fail if the backup is older than this, such as 26h.
     #[arg(long, value_name = "BACKUP_AGE", requires = TRY_RESTORE, value_parser = duration)]
     max_age: Option<Duration>,
-    /// Let --try-restore fail if the last archived command is older than this, such as 2h.
+    /// Let --try-restore fail if the last archived entry is older than this, such as 2h.
     #[arg(long, value_name = "BACKUP_AGE", requires = TRY_RESTORE, value_parser = duration)]
     max_log_age: Option<Duration>,
     #[command(flatten)]

@@ -9,7 +9,7 @@ use crate::operators::site::{Kind, Site, with_all, with_both};
 const GUARD: &str = "--backup-dir backups";
 const REASON: &str = "backups holds backups";
 
-/// Returns the settings of a manager in a fixed list of `count`.
+/// Returns the settings of a manager in a static list of `count`.
 fn listed(site: &Site, nth: usize, count: usize) -> String {
     let member = |it: usize| format!(" --member {}={}/{}", it + 1, site.raft[it], site.rest[it]);
     format!("--data-dir n{nth} --node-id {}{}", nth + 1, String::from_iter((0..count).map(member)))
