@@ -348,10 +348,12 @@ async fn nothing_is_committed_that_fewer_than_a_majority_holds() {
         cluster.halt(*id).await;
         cluster.proxy(*id).set(Mode::Pass);
     }
-    // The status may be slightly outdated, so the entry is at this position or before it.
-    let at = cluster.node(others[0]).status().last_log;
     until("the end of its leadership", async || cluster.node(leader).status().role != Role::Leader)
         .await;
+    // The leader also writes entries of its own, and one may have reached a majority just before
+    // the cut. Only now is the command sure to be at this position or before it.
+    let at = cluster.node(leader).status().last_log;
+    until("the whole log at two", async || cluster.node(others[0]).status().last_log == at).await;
     for id in [leader, others[0]] {
         assert!(cluster.node(id).status().committed < at);
         assert!(!cluster.kept(id).contains("held by two"));
