@@ -1,6 +1,7 @@
 //! SQLite's checkpoints, which copy the WAL into the database.
 
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use rusqlite::{Connection, Result};
 
@@ -15,6 +16,9 @@ const PAGES: i64 = 1000;
 
 /// Size above which the WAL is begun anew. Each time, commands wait for two syncs.
 pub(crate) const LIMIT_BYTES: u64 = 48 << 20;
+
+/// Time between two tries of a checkpoint that a reader blocks. Commands wait meanwhile.
+const RETRY_PAUSE: Duration = Duration::from_millis(5);
 
 fn can_run_beside_writes() -> bool {
     rusqlite::version_number() >= FIRST_WITHOUT_RACE
@@ -51,9 +55,18 @@ pub(crate) fn truncate(writer: &Connection) -> Result<bool> {
     complete(writer, "PRAGMA wal_checkpoint(TRUNCATE)", Duration::ZERO)
 }
 
+/// Repeats the checkpoint instead of using SQLite's busy handler. That handler waits for the lock
+/// of an old reader even after new readers have taken it over, and overlapping ones never free it.
 fn complete(writer: &Connection, pragma: &str, patience: Duration) -> Result<bool> {
-    writer.busy_timeout(patience)?;
-    let is_blocked = schema::number(writer, pragma);
+    let deadline = Instant::now() + patience;
+
+    writer.busy_timeout(Duration::ZERO)?;
+    let is_complete = loop {
+        match schema::number(writer, pragma).map(|is_blocked| is_blocked == 0) {
+            Ok(false) if Instant::now() < deadline => thread::sleep(RETRY_PAUSE),
+            outcome => break outcome,
+        }
+    };
     writer.busy_timeout(LOCK_WAIT)?;
-    Ok(is_blocked? == 0)
+    is_complete
 }
