@@ -124,7 +124,7 @@ fn stores_outlast_the_loss_of_their_directories_and_follow_a_restore() {
         members.start(members::NEVER);
         wait_until("no cluster is formed", PATIENCE, || {
             members.processes.iter_mut().for_each(Process::assert_running);
-            members.processes[0].log().contains("would erase that data")
+            members.processes.iter().all(|it| it.log().contains("would erase that data"))
         });
 
         members.processes.clear();
