@@ -1,6 +1,7 @@
 //! What an embedder with a store of its own has from 0.1.3 on: the example `ledger` on SQLite, with
 //! its import, its data directory, its backups and its archived log. From 0.1.4 on, the same ledger
-//! also exists on `raft-core-sqlite`.
+//! also exists as a typed service of `raft-core-sqlite`, and from 0.2.0 on as a `Database`. Both
+//! run their migration on the imported rows.
 
 use std::fs;
 use std::path::Path;
@@ -18,6 +19,7 @@ use crate::stored::retries::words;
 
 pub(super) const OWN_STORE: &str = "examples/ledger";
 pub(super) const SQLITE_STORE: &str = "examples/sqlite_ledger";
+pub(super) const DATABASE: &str = "examples/sql_ledger";
 
 /// The rows from before replication.
 const OLD_DATABASE: &str = "CREATE TABLE postings (reference TEXT, account TEXT, amount INTEGER);
@@ -45,6 +47,14 @@ fn a_database_of_the_sqlite_crate_opens_and_is_restored_whole() {
     check_with_releases("sqlite", &write(New, SQLITE_STORE), |root| {
         check_opening(root, SQLITE_STORE);
         check_restores(root, SQLITE_STORE);
+    });
+}
+
+#[test]
+fn a_database_with_an_import_and_an_archive_opens_and_is_restored_whole() {
+    check_with_releases("statements", &write(New, DATABASE), |root| {
+        check_opening(root, DATABASE);
+        check_restores(root, DATABASE);
     });
 }
 
@@ -82,7 +92,8 @@ pub(super) fn write(programs: Programs, program: &str) -> TempDir {
     // A node of the SQLite crate leaves the old file alone, and makes a database of its own.
     let old = if program == OWN_STORE { "store/ledger.db" } else { "old.db" };
     rusqlite::Connection::open(root.join(old)).unwrap().execute_batch(OLD_DATABASE).unwrap();
-    run(root, programs, program, &format!("import ~/{old} ~/import.backup"));
+    let import = if program == DATABASE { "cluster import --migrations 0" } else { "import" };
+    run(root, programs, program, &format!("{import} ~/{old} ~/import.backup"));
     restore(root, programs, program, "~/import.backup");
 
     let mut ledger =
@@ -106,11 +117,11 @@ pub(super) fn write(programs: Programs, program: &str) -> TempDir {
 fn check_postings(root: &Path, program: &str) {
     let mut ledger = Ledger::start(root, New, program, "");
     assert_eq!([ledger.balance("cash"), ledger.balance("bank")], [120, 7]);
-    assert_eq!(ledger.post("deposit", 5000), json!({ "Balance": 5120 }));
+    assert_eq!(ledger.post("deposit", 5000), Some(5120));
 
-    assert_eq!(ledger.post("sale", 25), json!({ "Balance": 125 }));
-    assert_eq!(ledger.post("too much", -1000), json!("Overdrawn"));
-    assert_eq!(ledger.post("refund", -5), json!({ "Balance": 120 }));
+    assert_eq!(ledger.post("sale", 25), Some(125));
+    assert_eq!(ledger.post("too much", -1000), None);
+    assert_eq!(ledger.post("refund", -5), Some(120));
     assert_eq!(ledger.balance("cash"), 5120);
     assert!(ledger.process.terminate().success());
 }
@@ -148,26 +159,36 @@ impl Ledger {
         Ledger { address, process }
     }
 
-    fn post(&mut self, reference: &str, amount: i32) -> Value {
+    /// Returns the new balance, or `None` if the account would be overdrawn.
+    fn post(&mut self, reference: &str, amount: i32) -> Option<i64> {
         let posting = json!({ "reference": reference, "account": "cash", "amount": amount });
-        self.call("postings", Some(&posting))
+        match self.call("postings", Some(&posting)) {
+            // The typed ledgers and the `Database` answer in different forms.
+            (200, reply) if reply == r#""Overdrawn""# => None,
+            (409, reply) if reply == "overdrawn" => None,
+            (200, reply) => {
+                let reply: Value = serde_json::from_str(&reply).unwrap();
+                Some(reply.get("Balance").unwrap_or(&reply).as_i64().unwrap())
+            }
+            other => panic!("{other:?}"),
+        }
     }
 
     fn balance(&mut self, account: &str) -> i64 {
-        self.call(&format!("balances/{account}"), None).as_i64().unwrap()
+        let (status, reply) = self.call(&format!("balances/{account}"), None);
+        assert_eq!(status, 200, "{reply}");
+        reply.parse().unwrap()
     }
 
-    fn call(&mut self, route: &str, body: Option<&Value>) -> Value {
+    fn call(&mut self, route: &str, body: Option<&Value>) -> (u16, String) {
         let url = format!("http://{}/{route}", self.address);
-        let (status, reply) = eventually("the ledger answers", || {
+        eventually("the ledger answers", || {
             self.process.assert_running();
             request::send(None, |client| match body {
                 Some(body) => client.post(&url).json(body),
                 None => client.get(&url),
             })
-        });
-        assert_eq!(status, 200, "{reply}");
-        serde_json::from_str(&reply).unwrap()
+        })
     }
 }
 

@@ -57,6 +57,7 @@ fn a_release_is_recorded() {
     pack(&records, "library", library::write(Old).path());
     pack(&records, "ledger", ledger::write(Old, ledger::OWN_STORE).path());
     pack(&records, "sqlite", ledger::write(Old, ledger::SQLITE_STORE).path());
+    pack(&records, "statements", ledger::write(Old, ledger::DATABASE).path());
     pack(&records, "migrations", migrations::write(Old).path());
     pack(&records, "database", database::write(Old).path());
     pack(&records, "grown-keys", grown_keys::write(Old).path());
@@ -94,7 +95,8 @@ fn record_messenger(records: &Records) {
     wait_until("all leases have ended", PATIENCE, || {
         (1..=3).all(|it| !site.rest(it, "/peers", &token, None).to_string().contains("username"))
     });
-    site.play("operator backup ~/managers.backup");
+    // The export of a client lies in the same directory, and is encrypted.
+    site.play("operator backup ~/managers.backup --backup-recipients none");
     stop(&mut site.system.managers);
     pack(records, "messenger", &site.root);
 

@@ -84,7 +84,7 @@ pub(super) fn for_each_release(mut test: impl FnMut(&Records)) {
     let mut all = Vec::from_iter(order.lines().map(Records::of));
     let folders = fs::read_dir(&releases).unwrap().flatten().filter(|it| it.path().is_dir());
     assert_eq!(all.len(), folders.count(), "order.txt must list every recorded release");
-    assert!(all.len() >= 7, "the records of a release are missing");
+    assert!(all.len() >= 8, "the records of a release are missing");
     OCCUPIED.call_once(|| occupy_ports(&all));
 
     if std::env::var_os("ALL_RELEASES").is_none() {
