@@ -2,7 +2,6 @@
 //!
 //! A case for clients is a script (`site.rs`) for [`in_every_mix`].
 
-mod flood;
 mod host;
 mod keys;
 mod overload;

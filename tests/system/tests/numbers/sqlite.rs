@@ -1,7 +1,7 @@
 //! The service of `numbers.rs` on SQLite. The host has no gateway for that, so this program answers
 //! the same requests itself, without TLS. A number is its own idempotency key.
 //!
-//! `build-release.sh` also builds this file against earlier releases, so it uses only what 0.1.4
+//! `build-release.sh` also builds this file against earlier releases, so it uses only what 0.2.0
 //! offers.
 
 mod node;
@@ -31,8 +31,8 @@ use crate::node::{describe, hurry};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The rowid of a number is its place. That table has no key, so the present release gives it an
-/// index, which 0.1.4 must put up with after a rollback.
+/// The rowid of a number is its place. That table has no key, so the store gives it an
+/// index.
 ///
 /// Each command also replaces a long text, so that a checkpoint is due every few seconds. With the
 /// index of these texts, `integrity_check` compares each of their pages.

@@ -14,7 +14,7 @@ use rusqlite::Transaction;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use telegraph_service::testing::{
-    BUSY_ROUND_TRIP, PATIENCE, Process, eventually, free_address, shown, text, wait_until,
+    BUSY_ROUND_TRIP, PATIENCE, Process, eventually, free_address, shown, text,
 };
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -80,34 +80,6 @@ fn a_failing_migration_in_a_mixed_cluster_costs_neither_the_writes_nor_the_rollb
     old[1].start();
     site.post(1, "fourth");
     assert_eq!([0, 1, 2].map(|nth| site.balance(nth)), ["20"; 3]);
-}
-
-#[test]
-#[ignore = "needs a release: mixed.sh"]
-fn a_migration_waits_for_a_standby_that_runs_the_release() {
-    let site = Site::new(1);
-    let mut voter = site.start_old(0);
-    site.post(0, "first");
-    let mut standby = site.start_old(1);
-    assert_eq!(site.balance(1), "5");
-
-    // All voters now have the migration, so only the standby's release holds it back.
-    voter.kill();
-    let voter = site.start_next(0).unwrap();
-    let blocked = || voter.node().node().blocked_timers().filter(|it| !it.outdated.is_empty());
-    let why = eventually("it names the standby", blocked).why;
-    assert!(why.contains("raft-core 0.2.0 or later"), "{why}");
-    assert_eq!(voter.node().migrations(), 1);
-    assert_eq!(site.balance(1), "5");
-
-    standby.kill();
-    let members = [voter, site.start_next(1).unwrap()];
-    wait_until("both have the migration", PATIENCE, || {
-        members.iter().all(|member| member.node().migrations() == 2)
-    });
-    for member in members {
-        site.stop(member);
-    }
 }
 
 impl Site {

@@ -15,13 +15,14 @@ use crate::stored::records::for_each_release;
 pub(super) const LOG: &[u8] = b"TGWALSEG";
 
 /// Versions of log, snapshot, backup, account commands, message store and profile.
-const STATED: [(&str, [u32; 6]); 6] = [
+const STATED: [(&str, [u32; 6]); 7] = [
     ("25291cc", [1, 1, 1, 1, 1, 1]),
     ("9dc68c5", [2, 1, 1, 4, 3, 1]),
     ("4261216", [2, 1, 1, 5, 3, 1]),
     ("c4f9646", [2, 1, 1, 5, 3, 1]),
     ("ef5b0b6", [2, 1, 1, 5, 3, 1]),
     ("cbcf5e5", [2, 1, 1, 5, 3, 1]),
+    ("fc74c71", [2, 1, 1, 5, 3, 1]),
 ];
 
 #[test]
