@@ -318,7 +318,7 @@ compare() {
 # Compares the backup that `sender` has at `path` with that host's backups, and for a restore with the bucket.
 compare_history() {
   local run=(job "${sender[@]}" --mount "$(backups_mount)")
-  # The bucket comes with the managers' variables, which 0.1.4 ignores here.
+  # The bucket comes with the managers' variables.
   [[ ${words[0]} != restore || -n $goes_back ]] || run=(managers_job "${sender[@]}")
   compare "${run[@]}" --user 0 "$tool" volume compare "$path" --backup-dir /backups
 }
@@ -439,7 +439,7 @@ check_archive() {
 }
 
 recover() {
-  local copy=/backups/recovery-$now.backup plain=none
+  local copy=/backups/recovery-$now.backup
   check_no_restore
   check_all_hosts
   choose_survivor --for-recovery
@@ -451,9 +451,7 @@ recover() {
   stop_managers
   # Only now can the logs be read to their ends.
   choose_survivor --for-recovery
-  # 0.1.4 writes a plain copy anywhere, and does not know the word that asks for one.
-  [[ $(version_of "$tool") != *' 0.1.'* ]] || plain=''
-  back_up_survivor "$copy" "$plain"
+  back_up_survivor "$copy" none
   file=$(host_name "$holder"):$copy
   sender=("$holder")
   replace_cluster "$copy"

@@ -93,8 +93,8 @@ runs_image() {
 
 version_of() { docker run --rm --pull never --network none "$1" --version 2>/dev/null; }
 
-# Whether this output of --version is that of a release before 0.1.4.
-is_too_old() { [[ $1 =~ \ 0\.1\.[0-3]($|[^0-9]) ]]; }
+# Whether this output of --version is that of a release before 0.2.0.
+is_too_old() { [[ $1 =~ \ 0\.1\. ]]; }
 
 # Fails if an image is too old for these scripts. Other checks report one that does not run.
 check_version() {
@@ -114,7 +114,7 @@ check_running_versions() {
 }
 
 refuse_version() {
-  refuse "Nothing was changed, because $1, and these scripts need 0.1.4 or later. Upgrade a stack to 0.1.4 first, with the" \
+  refuse "Nothing was changed, because $1, and these scripts need 0.2.0 or later. Upgrade a stack to 0.2.0 first, with the" \
     "scripts of that release (docs/operating/upgrading.md). Name a later image with TELEGRAPH_TAG."
 }
 

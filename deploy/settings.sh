@@ -67,8 +67,8 @@ check_saved_settings() {
   kept=$(saved_settings) || return
   [[ -n $kept ]] || ! has_stack ||
     refuse "Nothing was changed, because the stack '$stack' has no saved settings, and would get the defaults. If you" \
-      "deploy it from your own file, go on with that (docs/server/swarm.md, \"Without the scripts\"). Otherwise run" \
-      "the up.sh of 0.1.4 once, which saves them."
+      "deploy it from your own file, go on with that (docs/server/swarm.md, \"Without the scripts\"). Otherwise" \
+      "upgrade it with the scripts of 0.1.4, which save them, and then with those of 0.2.0."
 }
 
 # Gives each variable of the stack files that is not set its last value. An upgrade would otherwise

@@ -258,8 +258,7 @@ restore() {
     # The copy has the state that the operator has chosen, although the archived log may go on.
     chosen=("--until=${BASH_REMATCH[0]}")
   else
-    # 0.1.4 would refuse the flag --config.
-    found=$(TELEGRAPH_CONFIG=$config with_s3 telegraph-manager volume compare "$backup" --yes)
+    found=$(with_s3 telegraph-manager volume compare "$backup" --config "$config" --yes)
     refuse_loss "$found"
   fi
   systemctl stop telegraph-manager

@@ -147,7 +147,7 @@ test_the_set_up_stops_nothing_while_the_archived_log_goes_beyond_the_state() {
   install() { true; }
   telegraph-manager() {
     case $* in
-      'volume compare '*) [[ -z ${TELEGRAPH_CONFIG:-} ]] || echo 'T1-I5 s3://bucket/aa --latest' ;;
+      'volume compare '*) [[ $* != *--config* ]] || echo 'T1-I5 s3://bucket/aa --latest' ;;
       'volume fetch '*) echo 'The state ends at T1-I5.' ;;
       restore*) echo "$*" ;;
     esac
@@ -421,9 +421,9 @@ docker() {
   [[ ${*: -2:1} != "${elsewhere:-}" ]] && echo "telegraph-manager ${*: -2:1}"
 }
 mock_job() { [[ $* == *--version && -z ${is_silent:-} ]] && echo "telegraph-manager ${*: -2:1}"; }
-current_image() { echo "${wanted:-0.2.0}"; }
+current_image() { echo "${wanted:-0.3.0}"; }
 services() { echo 'manager 3'; }
-running_in() { xargs -rn 1 <<<"${runs-0.1.4}" | awk '{ print "manager-" NR, "b", $1, "task" }'; }
+running_in() { xargs -rn 1 <<<"${runs-0.2.0}" | awk '{ print "manager-" NR, "b", $1, "task" }'; }
 manages_swarm() { true; }
 recall() { [[ $1 != settings ]] || echo "${saved-TELEGRAPH_VOTERS=3}"; }
 settings_of_services() { echo TELEGRAPH_VOTERS=3; }
@@ -433,27 +433,27 @@ check_backups() { exit 9; }
 END
 }
 
-test_a_release_before_0_1_4_is_neither_deployed_nor_upgraded() {
+test_a_release_before_0_2_0_is_neither_deployed_nor_upgraded() {
   mock_versions versions
-  local up=$work/versions/up.sh way='Upgrade a stack to 0.1.4 first, with the scripts of that release' version
-  for version in 0.1.0 0.1.3+cbcf5e5; do
+  local up=$work/versions/up.sh way='Upgrade a stack to 0.2.0 first, with the scripts of that release' version
+  for version in 0.1.0 0.1.4+3a017b9; do
     wanted=$version ends 1 "^Nothing was changed, because the image has telegraph-manager 0.1.*$way" "$up"
     wanted=$version ends 1 "$way" "$up" --force
     wanted=$version ends 1 "$way" "$work/versions/data.sh" recover
-    runs="0.1.4 $version" ends 1 "^Nothing was changed, because manager-2 runs telegraph-manager 0.1.*$way" "$up"
+    runs="0.2.0 $version" ends 1 "^Nothing was changed, because manager-2 runs telegraph-manager 0.1.*$way" "$up"
   done
-  runs=0.1.3 elsewhere=0.1.3 ends 1 "$way" "$up"
-  runs=0.1.4 elsewhere=0.1.4 is_silent=yes ends 9 '^$' "$up"
+  runs=0.1.4 elsewhere=0.1.4 ends 1 "$way" "$up"
+  runs=0.2.0 elsewhere=0.2.0 is_silent=yes ends 9 '^$' "$up"
   runs='' ends 9 '^$' "$up"
-  for version in 0.1.4+3a017b9 0.1.10 0.2.0+1a2b3c4.dirty 10.1.0; do
-    wanted=$version runs='0.1.4 0.2.0' ends 9 '^$' "$up"
+  for version in 0.2.0+fc74c71 0.10.0 0.3.0+1a2b3c4.dirty 10.1.0; do
+    wanted=$version runs='0.2.0 0.3.0' ends 9 '^$' "$up"
   done
 }
 
 test_a_stack_without_saved_settings_is_not_reset() {
   mock_versions unsaved
   local up=$work/unsaved/up.sh files=$work/unsaved/created/telegraph/settings
-  saved='' ends 1 '^Nothing was changed.*no saved settings.*up.sh of 0.1.4' "$up"
+  saved='' ends 1 '^Nothing was changed.*no saved settings.*scripts of 0.1.4' "$up"
   saved='' ends 1 'no saved settings' "$up" --force
   saved='' is_first=yes runs='' ends 9 '^$' "$up"
   # A stack from an operator's own file can still be backed up and restored.

@@ -244,7 +244,7 @@ pub struct InternalSettings {
     pub no_timers: bool,
     /// Marks the node of a trial or of the test kit, whose store takes no share of the memory.
     pub is_temporary: bool,
-    /// Founds a cluster like one from before 0.1.2.
+    /// Leaves out the switch to the present rules for keys, as the logs from before 0.1.2 do.
     pub keep_old_rules: bool,
     /// Begins at term 1 instead of the time, which makes positions short and repeatable.
     pub(crate) terms_from_one: bool,

@@ -26,7 +26,6 @@ pub use crate::types::membership::{ChangeError, Unsuitable};
 pub(crate) use crate::types::rejection::CallerRejected;
 pub use crate::types::rejection::RejectionReason;
 pub use crate::types::strict_mode::StrictModeError;
-pub use crate::types::upgrade::UpgradeError;
 
 /// Error of starting a node.
 #[derive(Debug, Error)]

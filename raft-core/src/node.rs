@@ -45,7 +45,6 @@ mod start;
 mod stop;
 pub(crate) mod storage;
 mod strict_mode;
-mod upgrade;
 
 #[cfg(test)]
 mod tests;
@@ -107,8 +106,7 @@ use crate::types::status::Status;
 ///   [`Node::advised_round_trip`]
 /// - **Identify the cluster:** [`Node::cluster_id`], [`Node::lineage_id`]
 /// - **Connect your own services:** [`Node::channel`], [`Node::local_addr`], [`Node::watch_tls`]
-/// - **Finish an upgrade:** [`Node::finish_upgrade`], [`Node::enable_strict_mode`],
-///   [`Node::stored_versions`]
+/// - **Finish an upgrade:** [`Node::enable_strict_mode`], [`Node::stored_versions`]
 /// - **Stop:** [`Node::shutdown`], [`Node::shutdown_within`], [`Node::halt`], [`Node::stopped`]
 #[doc(alias("Raft", "RawNode", "NodeHost"))]
 #[derive(Clone, Debug)]

@@ -130,8 +130,7 @@ impl Client {
     }
 
     /// Works like [`propose_once`](Client::propose_once), but compares the requests instead of the
-    /// commands, so that a retry may have a fresh id or time. A cluster from before 0.1.2 compares
-    /// only under keys that it has received since `Node::finish_upgrade`.
+    /// commands, so that a retry may have a fresh id or time.
     pub async fn propose_request(
         &self,
         request: KeyedRequest,

@@ -96,6 +96,12 @@ impl Load {
     }
 }
 
+/// Returns whether a run has the rules of 0.1.1, by which old logs are replayed. Keys are then
+/// sessions, which their callers open.
+pub(crate) fn has_old_rules(seed: u64, bug: Option<Bug>) -> bool {
+    seed.is_multiple_of(5) || bug == Some(Bug::ForgottenSessions)
+}
+
 struct Caller {
     number: u64,
     /// Number of the session's next command; `None` until the session is open.
@@ -202,7 +208,11 @@ impl Caller {
         }
         if self.number % 2 == 1 {
             let key = if self.has(Bug::FreshKeys) { self.random.number() } else { unique };
-            return node.propose_once(u128::from(key).to_be_bytes(), payload, TIMEOUT).await;
+            let key = u128::from(key).to_be_bytes();
+            if has_old_rules(self.world.cluster.seed(), self.world.bug) {
+                node.open_session_as(key, TIMEOUT).await?;
+            }
+            return node.propose_once(key, payload, TIMEOUT).await;
         }
         let session = [0xAA ^ self.number as u8; 16];
         if self.next.is_none() {

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::bugs::{Bug, BuggyLedger};
 use crate::faults::Faults;
-use crate::load::Load;
+use crate::load::{Load, has_old_rules};
 use crate::machines::{MachineState, Machines};
 use crate::observer::Observer;
 use crate::operator::Operator;
@@ -186,8 +186,7 @@ fn world(seed: u64, bug: Option<Bug>) -> World {
     let witness = Witness::new(size + RESERVES, Pace::Prompt);
     let witness = witness.with_bug(bug.and_then(Bug::of_the_log));
     let hosts = Cluster::of(size).reserves(RESERVES).seed(seed).log(LogKind::Simulated);
-    // Under the rules of 0.1.1, which existing clusters still have, keys are sessions.
-    let hosts = hosts.keep_old_rules(seed.is_multiple_of(5) || bug == Some(Bug::ForgottenSessions));
+    let hosts = hosts.keep_old_rules(has_old_rules(seed, bug));
     let (watch, taps) = (witness.watch(), recordings.clone());
     let hosts = hosts.timeout(plan.stretch(LONGEST) / 2).environment(move |id, environment| {
         watch(id, environment);

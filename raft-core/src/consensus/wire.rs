@@ -19,7 +19,7 @@ use crate::consensus::types::{
     LogEntry, LogId, MemberInfo, Membership, Payload, Proposal, StoredMembership, Vote, log_id,
     position,
 };
-use crate::types::upgrade::RULES;
+use crate::types::release::RULES;
 
 /// Error for bytes that are not a message of `raft.proto`, or for a message with missing or
 /// impossible values.

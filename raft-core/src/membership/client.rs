@@ -22,7 +22,7 @@ use crate::telemetry::observer::Observer;
 use crate::transport::channels::{Channels, MESSAGE_MAX_BYTES};
 use crate::transport::format::{FORMAT, check_reader};
 use crate::types::checked_types::CheckedTypes;
-use crate::types::upgrade::{RELEASE, RULES};
+use crate::types::release::RELEASE;
 
 /// Generated client of one node.
 pub(crate) type RaftClient = RaftServiceClient<Channel>;
@@ -148,9 +148,8 @@ impl MemberClient {
         // Recording a member syncs a file.
         let recognised = self.registry.spawn_blocking(move || {
             registry.recognise(id, reply.caller.as_ref())?;
-            registry.record_release(id, reply.release);
             check_reader(reply.oldest_readable_version, reply.newest_readable_version)?;
-            check_rules(id, reply.rules)?;
+            check_release(id, reply.release)?;
             types.map_or(Ok(()), |types| types.meet(id, &reply.schema))?;
             if let (Some(caller), Some(said)) = (&reply.caller, &reply.member) {
                 registry.record(caller, said.clone().into());
@@ -172,10 +171,10 @@ impl MemberClient {
     }
 }
 
-/// Refuses a member that would stop at an entry of the engine. A leader proposes those without
-/// asking, and sends its log only to members that have passed this check.
-fn check_rules(member: NodeId, rules: u32) -> Result<(), CallerRejected> {
-    if rules < RULES { Err(CallerRejected::TooOld(member)) } else { Ok(()) }
+/// Refuses a member of a release before 0.2.0, whichever side has sent the hello. A leader sends its
+/// log only to members that have passed this check, so nothing else has to mind those releases.
+pub(crate) fn check_release(member: NodeId, release: u32) -> Result<(), CallerRejected> {
+    if release < RELEASE { Err(CallerRejected::TooOld(member)) } else { Ok(()) }
 }
 
 /// Creates a client for calls over `channel`, with the size limit of messages between members.

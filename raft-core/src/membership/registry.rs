@@ -214,7 +214,6 @@ impl MemberRegistry {
         members.removed.extend(removed);
         for id in &gone {
             members.self_reported.remove(id);
-            members.releases.remove(id);
             members.hinted.remove(id);
         }
         drop(members);
@@ -295,19 +294,6 @@ impl MemberRegistry {
     pub(crate) fn reported_version(&self, id: NodeId) -> Option<u32> {
         let own = (id == self.identity.node_id).then_some(self.own.readable_version);
         own.or_else(|| Some(self.known_members().self_reported.get(&id)?.readable_version))
-    }
-
-    /// Records the release that a member has named in a hello or in the reply to one.
-    pub(crate) fn record_release(&self, id: NodeId, release: u32) {
-        let mut members = self.known_members();
-        if members.knows(id) {
-            members.releases.insert(id, release);
-        }
-    }
-
-    /// Returns the release that another member has last named to this process.
-    pub(crate) fn reported_release(&self, id: NodeId) -> Option<u32> {
-        self.known_members().releases.get(&id).copied()
     }
 
     /// Returns `true` if the caller is already recorded, so that admitting it does not block.

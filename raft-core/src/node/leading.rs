@@ -5,13 +5,11 @@
 //! - `migrations.rs`: holds back those that are migrations, until they can succeed.
 //! - `new_cluster.rs`, `old_tables.rs`: the tasks that enable strict mode.
 //! - `key_table.rs`: the task that resizes the table of idempotency keys.
-//! - `releases.rs`: finds the members that may not know what this release proposes.
 
 pub(crate) mod key_table;
 pub(crate) mod lead;
 pub(crate) mod migrations;
 pub(crate) mod new_cluster;
 pub(crate) mod old_tables;
-pub(crate) mod releases;
 pub(crate) mod task;
 pub(crate) mod wake_up;

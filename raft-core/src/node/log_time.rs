@@ -35,7 +35,7 @@ impl Node {
     /// member, if these clocks are right and [`log_time`](Node::log_time) is behind them.
     ///
     /// **All that would have expired within the gap expires at once**. That includes idempotency
-    /// keys from before [`Node::finish_upgrade`], even if they are still retried.
+    /// keys that a release before 0.1.2 has stored, even if they are still retried.
     ///
     /// The call cannot be undone.
     pub async fn accept_clock(&self, timeout: Duration) -> Result<(), AcceptClockError> {

@@ -47,12 +47,11 @@ impl Node {
         session::resume_session(self, id, next_sequence)
     }
 
-    /// Proposes the only command of a session named `key`, and opens the session if necessary. If
-    /// the command is proposed again under the same key, by any client and through any member, it
-    /// is applied once and returns its first reply, as long as the session is kept (see
-    /// [`Session`]). Use this for services whose clients send an idempotency key. Any text or bytes
-    /// can be a [`IdempotencyKey`], provided that they are used for nothing else; include the
-    /// identity of the client in it.
+    /// Proposes a command under an idempotency key. If the command is proposed again under the same
+    /// key, by any client and through any member, it is applied once and returns its first reply,
+    /// as long as the [key is kept](crate::guide::guarantees#idempotency-keys). Use this for
+    /// services whose clients send such keys. Any text or bytes can be a [`IdempotencyKey`],
+    /// provided that they are used for nothing else; include the identity of the client in it.
     ///
     /// [Another command](crate::guide::guarantees#idempotency-keys) under the same key fails with
     /// [`ProposeError::KeyReused`]. If a retry can differ, as by a fresh id or the time, use
@@ -85,8 +84,7 @@ impl Node {
     }
 
     /// Works like [`propose_once`](Node::propose_once), but compares the requests instead of the
-    /// commands, so that a retry may have a fresh id or time. A cluster from before 0.1.2 compares
-    /// only under keys that it has received since [`Node::finish_upgrade`].
+    /// commands, so that a retry may have a fresh id or time.
     ///
     /// # Examples
     /// ```no_run
@@ -135,6 +133,12 @@ impl Node {
 }
 
 impl NodeInternals<'_> {
+    /// Returns whether this member has applied the switch to the present rules for keys.
+    #[must_use]
+    pub fn has_new_rules(self) -> bool {
+        self.running.engine.has_new_rules()
+    }
+
     /// For the host, which compares the commands before it refuses a request with another hash.
     pub async fn try_propose_hashed(
         self,

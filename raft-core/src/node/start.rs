@@ -309,7 +309,7 @@ impl Starting {
 fn start_founding(running: &Running) {
     let Running { leading, members, forward, .. } = running;
     leading.tasks.spawn(Arc::clone(&forward.proposer.founding).run());
-    leading.tasks.spawn(key_table::run(leading.clone(), members.clone()));
+    leading.tasks.spawn(key_table::run(leading.clone()));
     if forward.proposer.has_strict_mode() {
         leading.tasks.spawn(new_cluster::run(leading.clone(), members.clone()));
     }

@@ -14,13 +14,13 @@ use tokio::time::timeout;
 
 use crate::consensus::Engine;
 use crate::consensus::in_flight::Permit;
-use crate::types::upgrade::RULES;
+use crate::types::release::RULES;
 
 /// Longest pause between two attempts to submit the entry.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Returns the entry that switches to the rules of 0.1.2.
-pub(crate) fn rules_entry() -> proto::Command {
+fn rules_entry() -> proto::Command {
     let client_id = vec![0; 16].into();
     let session = proto::Session { client_id, enables_rules: RULES, ..Default::default() };
     wire_command(Command::new(Bytes::new()), Some(session))
@@ -62,21 +62,27 @@ impl Founding {
         self.is_open.load(Ordering::Relaxed)
     }
 
-    /// Submits the entry if it is due, so that it precedes the commands that follow this call.
-    pub(crate) async fn switch(&self) {
+    /// Submits the entry if it is due. Returns whether it precedes the commands that this node
+    /// submits from now on.
+    pub(crate) async fn switch(&self) -> bool {
         let engine = &self.engine;
         let mut submitted_in = self.submitted_in.lock().await;
         // Only a leader that has applied an entry of its term knows the whole history.
         let applied_term = engine.applied().borrow().map(|last| last.term);
         if engine.has_new_rules() {
-            return self.is_open.store(false, Ordering::Relaxed);
+            self.is_open.store(false, Ordering::Relaxed);
+            return true;
         }
-        let is_due = |term: &u64| engine.view().is_leader_of(*term) && term != &*submitted_in;
-        let Some(term) = applied_term.filter(is_due) else { return };
+        let Some(term) = applied_term.filter(|term| engine.view().is_leader_of(*term)) else {
+            return false;
+        };
 
         // The entry has no time, so that log time still begins with the first command.
-        if engine.submit(&rules_entry(), Some(term), Permit::unlimited()).await.is_ok() {
+        if *submitted_in != term
+            && engine.submit(&rules_entry(), Some(term), Permit::unlimited()).await.is_ok()
+        {
             *submitted_in = term;
         }
+        *submitted_in == term
     }
 }

@@ -1,7 +1,7 @@
 //! Submits limits of idempotency keys, so that the leader's own never replace an operator's.
 //!
 //! The leader chooses a size by what it has applied, and an operator's entry may be on its way by
-//! then. No entry can depend on the limits before it, because 0.1.4 would ignore that condition.
+//! then. The entry itself has no condition on the limits before it.
 
 use bytes::Bytes;
 use raft_core_wire::command::Command;

@@ -22,7 +22,6 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use crate::config::Config;
 use crate::consensus::Engine;
 use crate::consensus::apply::machine::Machine;
-use crate::consensus::apply::sessions::fill::RESERVED_SESSIONS;
 use crate::consensus::in_flight::{InFlight, Permit};
 use crate::consensus::outbox::Outboxes;
 use crate::consensus::pace::Load;
@@ -204,7 +203,11 @@ impl Proposer {
             return Pending::Answered(Err(NotLeading::NotNow));
         }
         if self.founding.is_open() {
-            Box::pin(self.founding.switch()).await;
+            // Before the switch, a key would be taken for a session that nobody has opened.
+            let has_switched = Box::pin(self.founding.switch()).await;
+            if !has_switched && command.session.as_ref().is_some_and(|session| session.is_key) {
+                return Pending::Answered(Err(NotLeading::NotNow));
+            }
         }
         if let Some(outcome) = self.answer_key_opening(command) {
             return Pending::Answered(Ok(outcome));
@@ -326,22 +329,12 @@ impl Proposer {
         self.registry.member(id?)
     }
 
-    /// Answers the opening of a key's session without a log entry, if the key needs no session or
-    /// would take a reserved place. Only the leader decides this, so all releases apply alike.
+    /// Answers the opening that members and clients of 0.2.0 send beside each keyed command. A key
+    /// needs no session, so this takes no log entry.
     fn answer_key_opening(&self, command: &Command) -> Option<Outcome> {
         command.session.as_ref().filter(|session| session.is_key && session.sequence == 0)?;
-        let metrics = &self.engine.observer().metrics;
         let applied = self.engine.applied().borrow().unwrap_or_default();
-        if metrics.keys_limit.get() > 0 {
-            return Some(Ok(Applied::new(applied, Bytes::new(), false)));
-        }
-        // Each command that is not applied yet may open a session, also those of the last leader.
-        let mut unapplied = self.in_flight.load().commands;
-        if applied.term < self.engine.term() {
-            unapplied = unapplied.saturating_add(self.in_flight.limit.commands);
-        }
-        let room = metrics.sessions_room.get().saturating_sub(unapplied as u64);
-        (room <= RESERVED_SESSIONS).then_some(Err(ProposeError::Overloaded))
+        Some(Ok(Applied::new(applied, Bytes::new(), false)))
     }
 
     /// Returns `true` if a command should wait, because the voters that hold its version back may
@@ -412,7 +405,7 @@ impl Proposer {
             return false;
         }
         match command.session.as_ref().filter(|session| session.sequence == 0) {
-            // A session or a key is opened before its commands are known.
+            // A session is opened before its commands are known.
             Some(session) => {
                 let opens = session.client_id.iter().any(|byte| *byte != 0);
                 opens && self.low_disk.has_room_for_sessions()

@@ -9,6 +9,7 @@ use crate::error::CallerRejected;
 use crate::formation::joiner::promised;
 use crate::formation::peer::Peer;
 use crate::formation::veto;
+use crate::membership::client::check_release;
 use crate::membership::registry::admitted::AdmittedCaller;
 use crate::runtime::blocking::spawn_blocking;
 use crate::server::{FormationService, Service};
@@ -16,7 +17,7 @@ use crate::telemetry::metrics::Rpc;
 use crate::transport::format::{FORMAT, check_reader};
 use crate::transport::socket::Remote;
 use crate::types::name::InvalidPeer;
-use crate::types::upgrade::{RELEASE, RULES};
+use crate::types::release::{RELEASE, RULES};
 
 impl Service {
     /// Answers a hello call.
@@ -45,7 +46,8 @@ impl Service {
             return Ok(self.hello_reply(&admitted).await);
         }
         if admitted.is_member {
-            self.members.registry.record_release(admitted.id, request.release);
+            check_release(admitted.id, request.release)
+                .map_err(|rejection| self.refuse(at, caller, &rejection))?;
         }
         check_reader(request.oldest_readable_version, request.newest_readable_version)
             .map_err(|rejection| self.refuse(at, caller, &rejection))?;
@@ -70,9 +72,6 @@ impl Service {
             member: Some(registry.own().into()),
             oldest_readable_version: FORMAT,
             newest_readable_version: FORMAT,
-            // A member of 0.1.4 proposes these entries only if all others have said this.
-            knows_key_limits: true,
-            can_accept_clock: true,
             rules: RULES,
             release: RELEASE,
             has_strict_mode: self.proposer.has_strict_mode(),

@@ -220,7 +220,7 @@ metrics! {
         "Open sessions, including keys that are kept as sessions."
     sessions_room: Gauge = Gauge::default();
         "sessions_room"
-        "Session slots available at the last command. Idempotency keys cannot use the last 4,096."
+        "Session slots available at the last command."
     leader_priority: Gauge = Gauge::default();
         "leader_priority"
         "Priority of this member as leader. The highest among the voters is preferred."

@@ -109,10 +109,10 @@ pub(crate) enum CallerRejected {
         /// Format in which this node sends.
         sent: u32,
     },
-    /// The member runs a release that cannot apply all entries of the engine.
+    /// The member runs a release beside which this one does not work.
     #[error(
-        "node {0} runs a raft-core before 0.1.2, which cannot work beside this release; stop it, \
-         and start this release on its data directory"
+        "node {0} runs a raft-core before 0.2.0, which cannot work beside this release; upgrade \
+         all members to 0.2.0 first, or stop them all and start this release on their data"
     )]
     TooOld(NodeId),
     /// One of the two nodes would read the data of the other wrong.

@@ -26,7 +26,7 @@ async fn with_learner(voters: u64) -> (Cluster, Witness, Arc<AtomicBool>) {
     });
     let cluster = plan.start(move |id, _| ledgers.open(id)).await;
     let leader = cluster.node(cluster.leader().await);
-    cluster.wait("the rules", || leader.internal().is_upgrade_finished()).await;
+    cluster.wait("the rules", || leader.internal().has_new_rules()).await;
     cluster.start(voters + 1).await;
     let settled = || leader.members().iter().all(|one| one.signing_key.is_some());
     leader.add_learner(cluster.reserves()[0].clone(), cluster.timeout()).await.unwrap();

@@ -228,6 +228,10 @@ async fn a_long_reply_is_repeated_after_a_restart_of_all_and_else_its_position_i
         let mut service = Service::start(plan).await;
         if has_table {
             service.cluster.node(1).set_key_limits(100, LONG * 10, LONG).await.unwrap();
+        } else {
+            for key in ["0", "1"] {
+                service.cluster.node(1).open_session_as(key, LONG).await.unwrap();
+            }
         }
         service.write(2, 3000).await;
         for id in 1..=3 {

@@ -54,17 +54,23 @@ async fn a_key_is_applied_once_after_idle_hours_and_after_an_outage() {
         if has_table {
             cluster.node(1).set_key_limits(100, SECOND * 300, LONG).await.unwrap();
         }
-        assert!(!is_replayed(&cluster, "old").await);
+        let repeats = async |key: &str| {
+            if !has_table {
+                cluster.node(1).open_session_as(key, LONG).await.unwrap();
+            }
+            is_replayed(&cluster, key).await
+        };
+        assert!(!repeats("old").await);
         if is_outage {
             crash_all(&cluster).await;
         }
         advance(Duration::from_mins(minutes)).await;
         cluster.start_all().await;
         for number in 0..15 {
-            assert!(!is_replayed(&cluster, &number.to_string()).await);
+            assert!(!repeats(&number.to_string()).await);
         }
-        assert!(is_replayed(&cluster, "0").await, "after {minutes} minutes");
-        assert!(!is_replayed(&cluster, "old").await, "after {minutes} minutes");
+        assert!(repeats("0").await, "after {minutes} minutes");
+        assert!(!repeats("old").await, "after {minutes} minutes");
         assert_eq!(cluster.agree_on(|id| ledgers.count(id).0).await, 18);
     }
 }

@@ -656,3 +656,13 @@ async fn a_node_that_reads_only_later_formats_is_refused_with_the_reason() {
     let why = outcome.unwrap_err();
     assert!(why.message().contains("formats 2 to 3, this one sends format 1"), "{why}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_hello_of_an_older_release_is_refused_with_the_way_to_upgrade() {
+    let field = Field::prepare().await;
+    let target = field.cluster.leader().await;
+    let channel = field.channel(target).await;
+    let older = proto::HelloRequest { release: 0, ..field.world(target).hello() };
+    let why = call(&channel, "Hello", vec![older.encode_to_vec()]).await.unwrap_err();
+    assert!(why.message().contains("upgrade all members to 0.2.0 first"), "{why}");
+}

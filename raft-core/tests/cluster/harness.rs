@@ -151,7 +151,7 @@ impl Cluster {
         cluster
     }
 
-    /// The same with the rules of 0.1.1, as after an upgrade that is not finished.
+    /// The same with the rules of 0.1.1, by which the logs of that release are replayed.
     pub(crate) async fn simulated_with_old_rules() -> Cluster {
         simulate_on_this_thread();
         let cluster = Cluster::plan(3, Box::new(|_| {}), Vec::new(), LogKind::Simulated, true);
@@ -171,7 +171,7 @@ impl Cluster {
         .await;
         // The leader writes this entry by itself, so it would otherwise appear amid a test.
         until("the switch to the new rules", async || {
-            let has_switched = |id| self.node(id).internal().is_upgrade_finished();
+            let has_switched = |id| self.node(id).internal().has_new_rules();
             self.keep_old_rules || self.running().into_iter().all(has_switched)
         })
         .await;

@@ -84,7 +84,11 @@ async fn a_member_that_is_away_does_not_keep_the_table_from_growing_before_it_is
     let leader = cluster.leader().await;
     stays("there is room", SECOND, || limit(&cluster, leader) == DEFAULT_KEYS).await;
 
-    cluster.halt(cluster.follower().await).await;
+    // After their restart, the other two have never heard from that member.
+    cluster.halt_each(1..=3).await;
+    cluster.start(1).await;
+    cluster.start(2).await;
+    let leader = cluster.leader().await;
     once(&cluster, leader, "one more").await;
     until("the table grows", async || limit(&cluster, leader) > DEFAULT_KEYS).await;
 }
@@ -95,10 +99,10 @@ async fn limits_that_are_set_while_the_leader_chooses_a_size_stay() {
     let leader = cluster.leader().await;
     stays("there is room", SECOND, || limit(&cluster, leader) == DEFAULT_KEYS).await;
 
-    // The leader waits for this member's answer between its choice and its entry.
-    cluster.isolate(cluster.follower().await);
-    once(&cluster, leader, "one more").await;
-    cluster.node(leader).set_key_limits(100_000, 300 * SECOND, TIMEOUT).await.unwrap();
+    // The leader sees the scarce table while the operator's entry is on its way.
+    let node = cluster.node(leader);
+    let setting = node.set_key_limits(100_000, 300 * SECOND, TIMEOUT);
+    tokio::join!(once(&cluster, leader, "one more"), setting).1.unwrap();
     stays("the limit is the operator's", 3 * SECOND, || limit(&cluster, leader) == 100_000).await;
 }
 

@@ -9,7 +9,7 @@ use raft_core::{Applied, Node};
 use telegraph_test_support::until;
 use tokio::time::sleep;
 
-use super::harness::{Cluster, TIMEOUT, eager, make_leader, purged};
+use super::harness::{Cluster, TIMEOUT, eager, make_leader, metric, purged};
 use super::journal::{Journal, Kept};
 use super::metrics::sample;
 
@@ -18,7 +18,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 async fn once(node: &Node, key: u128) -> Result<Applied, ProposeError> {
     let mut applied = node.propose_once(key.to_be_bytes(), key.to_string(), 3 * SECOND).await?;
-    // Only the keys of a finished upgrade have a hash.
+    // Only the keys under the present rules have a hash.
     applied.is_same_request = None;
     Ok(applied)
 }
@@ -31,6 +31,7 @@ fn replayed(first: &Applied) -> Applied {
 async fn a_full_table_of_keys_refuses_only_new_keys_until_the_oldest_has_had_its_time() {
     let cluster = Cluster::simulated_with_old_rules().await;
     let (leader, node) = (cluster.leader().await, cluster.node(cluster.follower().await));
+    node.open_session_as(0_u128.to_be_bytes(), TIMEOUT).await.unwrap();
     let before = once(&node, 0).await.unwrap();
     node.set_key_limits(2, 8 * SECOND, TIMEOUT).await.unwrap();
     let first = once(&node, 1).await.unwrap();
@@ -87,27 +88,17 @@ async fn limits_are_set_while_a_member_is_away() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn keys_that_are_kept_as_sessions_leave_room_for_sessions() {
-    let cluster = Cluster::simulated_with_old_rules().await;
-    let id = cluster.follower().await;
-    let first = once(&cluster.node(id), 0).await.unwrap();
-    cluster.agree_on(&["0".to_owned()]).await;
-    cluster.halt(id).await;
-    // Copies of the key's record fill the table of the next leader but for ten places.
-    cluster.kept(id).with(|held| {
-        let name = |key: u128| [&b"session/"[..], &key.to_be_bytes()].concat();
-        let record = held.records.iter().find(|(key, _)| *key == name(0)).unwrap().1.clone();
-        held.records.extend((1..131_072 - 4096 - 10).map(|key| (name(key << 8), record.clone())));
-    });
-    cluster.start(id).await;
-    make_leader(&cluster, id).await;
-    let node = cluster.node(id);
-    let outcomes = join_all((1..=50).map(|key| once(&node, key))).await;
-    let refused = outcomes.iter().filter(|it| matches!(it, Err(ProposeError::Overloaded)));
-    assert_eq!(refused.count(), 40);
-    assert_eq!(sample(&cluster, id, "raft_sessions_room"), 4096.0);
-    assert_eq!(once(&node, 0).await.unwrap(), replayed(&first));
-    node.open_session(SECOND).await.unwrap().propose("more", SECOND).await.unwrap();
+async fn a_follower_forwards_a_command_with_a_key_once() {
+    let cluster = Cluster::simulated(|_| {}).await;
+    let follower = cluster.node(cluster.follower().await);
+    once(&follower, 0).await.unwrap();
+
+    let forwarded = || metric(&follower, "raft_forwarded_proposals_total");
+    let before = forwarded();
+    for key in 1..=50 {
+        once(&follower, key).await.unwrap();
+    }
+    assert_eq!(forwarded() - before, 50);
 }
 
 async fn request(node: &Node, key: &str, request: &'static str) -> Result<Applied, ProposeError> {
@@ -137,36 +128,22 @@ async fn a_leader_ends_the_old_rules_by_itself_and_before_its_first_command() {
         node
     };
     let node = start(true).await;
+    node.open_session_as("old", TIMEOUT).await.unwrap();
     let old = request(&node, "old", "one").await.unwrap();
-    assert!(!node.internal().is_upgrade_finished());
+    assert!(!node.internal().has_new_rules());
     node.shutdown().await.unwrap();
 
     let node = start(false).await;
-    request(&node, "new", "two").await.unwrap();
-    assert!(matches!(request(&node, "new", "other").await, Err(ProposeError::KeyReused { .. })));
-    assert!(node.internal().is_upgrade_finished());
-    assert_eq!(request(&node, "old", "one").await.unwrap(), replayed(&old));
-}
-
-#[tokio::test(start_paused = true)]
-async fn only_keys_from_after_the_finished_upgrade_refuse_another_request() {
-    let cluster = Cluster::simulated_with_old_rules().await;
-    let leader = cluster.node(cluster.leader().await);
-    let away = cluster.follower().await;
-    let old = request(&leader, "old", "one").await.unwrap();
-    cluster.halt(away).await;
-    assert!(!leader.internal().is_upgrade_finished());
-    leader.finish_upgrade(TIMEOUT).await.unwrap();
-    cluster.start(away).await;
-    let node = cluster.node(away);
-
-    assert_eq!(request(&node, "old", "other").await.unwrap(), replayed(&old));
     let new = request(&node, "new", "two").await.unwrap();
+    assert!(node.internal().has_new_rules());
     assert!(!new.replayed && request(&node, "new", "two").await.unwrap().replayed);
     assert!(is_reused(request(&node, "new", "other").await, &new));
-    assert_eq!(node.propose_once("old", "other", TIMEOUT).await.unwrap(), replayed(&old));
     assert!(is_reused(node.propose_once("new", "other", TIMEOUT).await, &new));
-    cluster.agree_on(&["one", "two"].map(str::to_owned)).await;
+
+    // A key from before the switch has no hash with which to refuse another request.
+    assert_eq!(request(&node, "old", "one").await.unwrap(), replayed(&old));
+    assert_eq!(request(&node, "old", "other").await.unwrap(), replayed(&old));
+    assert_eq!(node.propose_once("old", "other", TIMEOUT).await.unwrap(), replayed(&old));
 }
 
 #[tokio::test(start_paused = true)]
@@ -233,5 +210,5 @@ async fn a_cluster_that_stops_right_after_it_is_formed_has_the_new_rules() {
     cluster.halt(1).await;
     cluster.start(1).await;
     cluster.insist(1, "first").await;
-    assert!(cluster.node(1).internal().is_upgrade_finished());
+    assert!(cluster.node(1).internal().has_new_rules());
 }

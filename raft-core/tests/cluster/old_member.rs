@@ -1,4 +1,4 @@
-//! A member of a release that would stop at the engine's entries gets none of them.
+//! A member of a release before 0.2.0 is refused, and gets no entries.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
@@ -21,11 +21,11 @@ use tonic_prost::ProstCodec;
 use super::harness::{Cluster, event, steady_but};
 use super::proxy::Mode;
 
-/// Stands in front of a member. It passes hellos on with other `rules`, and counts all other calls.
+/// Stands in front of a member. It passes hellos on with another `release`, and counts all other calls.
 #[derive(Clone)]
 struct Disguise {
     member: RaftServiceClient<Channel>,
-    rules: Arc<AtomicU32>,
+    release: Arc<AtomicU32>,
     other_calls: Arc<AtomicUsize>,
 }
 
@@ -35,10 +35,10 @@ impl UnaryService<HelloRequest> for Disguise {
 
     fn call(&mut self, request: tonic::Request<HelloRequest>) -> Self::Future {
         let mut member = self.member.clone();
-        let rules = self.rules.load(Ordering::Relaxed);
+        let release = self.release.load(Ordering::Relaxed);
         Box::pin(async move {
             let reply = member.hello(request.into_inner()).await?.into_inner();
-            Ok(Response::new(HelloReply { rules, ..reply }))
+            Ok(Response::new(HelloReply { release, ..reply }))
         })
     }
 }
@@ -47,7 +47,7 @@ async fn disguise(cluster: &Cluster, id: u64) -> Disguise {
     let member = Endpoint::from_shared(format!("http://{}", cluster.node(id).local_addr()));
     let disguise = Disguise {
         member: RaftServiceClient::new(member.unwrap().connect_lazy()),
-        rules: Arc::default(),
+        release: Arc::default(),
         other_calls: Arc::default(),
     };
     let hello = async |State(disguise): State<Disguise>, request: Request| {
@@ -69,7 +69,7 @@ async fn disguise(cluster: &Cluster, id: u64) -> Disguise {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_before_the_present_rules_is_refused_until_it_is_upgraded() {
+async fn a_member_of_an_older_release_is_refused_until_it_is_upgraded() {
     let cluster = Cluster::formed_on_tcp(steady_but(1)).await;
     let id = 3;
     cluster.halt_each(1..=3).await;
@@ -84,13 +84,13 @@ async fn a_member_before_the_present_rules_is_refused_until_it_is_upgraded() {
     cluster.proxy(id).set(Mode::Pass);
 
     let is_refused = |event: &Event| match event {
-        Event::Refused { by, why } => *by == id && why.contains("before 0.1.2"),
+        Event::Refused { by, why } => *by == id && why.contains("before 0.2.0"),
         _ => false,
     };
     event(&mut events, is_refused).await;
     cluster.insist(leader, "beside the old member").await;
     assert_eq!(old.other_calls.load(Ordering::Relaxed), 0);
 
-    old.rules.store(2, Ordering::Relaxed);
+    old.release.store(1, Ordering::Relaxed);
     until("the leader calls it", async || old.other_calls.load(Ordering::Relaxed) > 0).await;
 }

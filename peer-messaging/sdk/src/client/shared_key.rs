@@ -5,7 +5,7 @@
 
 use peer_messaging::AccountKey;
 use telegraph_proto::account::DeviceId;
-use telegraph_proto::rest::{Cluster, OwnAccount};
+use telegraph_proto::rest::Cluster;
 
 use crate::client::Client;
 use crate::client::recovery::RETIRING;
@@ -25,7 +25,7 @@ impl Client {
         }
 
         let own = Box::pin(self.managers().account()).await?;
-        self.is_shared(&account.key, account.device_id, sole_device_id(&own)).await
+        self.is_shared(&account.key, account.device_id, own.sole_device_id.as_deref()).await
     }
 
     /// Returns `true` unless `key` has only been on this device. `sole_device_id` is the managers'
@@ -52,15 +52,6 @@ impl Client {
             self.profile().write(ORIGIN, &origin(&key, cluster))?;
         }
         Ok(key)
-    }
-}
-
-/// Managers of 0.1.4 send only the list. It is complete while the key has its first password,
-/// because only a deletion erases the list, and the recovery from that sets another password.
-fn sole_device_id(own: &OwnAccount) -> Option<&str> {
-    match &own.devices[..] {
-        [only] if own.credential_version == 1 => Some(only.device_id.as_str()),
-        _ => own.sole_device_id.as_deref(),
     }
 }
 

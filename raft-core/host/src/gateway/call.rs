@@ -72,8 +72,7 @@ impl<S: Service> Call<S> {
     }
 
     /// Applies a command. If the request has an `Idempotency-Key`, a retry with the same method,
-    /// URL and body gets the first reply, even if your handler gives the command a fresh id. On a
-    /// cluster from before `upgrade finish`, the command must be equal too.
+    /// URL and body gets the first reply, even if your handler gives the command a fresh id.
     ///
     /// Each further command of a request has a key of its own, by its number. A retry must
     /// therefore send the same commands in the same order. They are not atomic together. Once one

@@ -94,7 +94,7 @@ async fn an_imported_state_is_held_like_any_restored_one() {
 
     let alone = operator().start(settings(&site, 0), |it| it.start::<Total>()).await.unwrap();
     assert_eq!(alone.node().propose(&2, PATIENCE).await.unwrap().value, 42);
-    assert!(alone.node().node().internal().is_upgrade_finished());
+    assert!(alone.node().node().internal().has_new_rules());
 }
 
 #[tokio::test]

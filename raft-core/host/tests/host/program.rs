@@ -83,9 +83,9 @@ struct Flags {
     /// Number of entries between two snapshots.
     #[arg(long)]
     snapshot_after: Option<u64>,
-    /// Form a cluster as raft-core 0.1.1 does.
+    /// Stands for any switch of a service's own.
     #[arg(long)]
-    old_rules: bool,
+    loud: bool,
     /// Stands in for the flag of the host that the next one hides.
     #[arg(long)]
     stays_learner: bool,
@@ -193,9 +193,7 @@ where
     host.flags::<Flags>()
         .configure(|builder, flags| match flags.snapshot_after {
             Some(entries) => builder.configure(|config| config.snapshot_after_entries = entries),
-            None => builder
-                .configure(|config| config.internal.keep_old_rules = flags.old_rules)
-                .never_votes(flags.stays_learner),
+            None => builder.never_votes(flags.stays_learner),
         })
         .routes(move |node, _| {
             follow_role(node.node());

@@ -62,21 +62,16 @@ async fn a_flood_gets_its_rate_and_no_more() {
 
 #[tokio::test]
 async fn a_token_has_its_share_of_keys_and_can_always_retry() {
-    for has_old_rules in [false, true] {
-        let host = host().configure(move |builder, _| {
-            builder.configure(|config| config.internal.keep_old_rules = has_old_rules)
-        });
-        let service = TestHost::start(host, &["--token-keys=2", "--request-timeout=4m"]).await;
-        let [acme, beta] = ["acme", "beta"].map(|name| service.caller(name, ALL));
-        for (key, sum) in [("a", 1), ("a", 1), ("a", 1), ("b", 2), ("a", 1), ("b", 2)] {
-            assert_eq!(acme.command(&add("acme", 1)).key(key).await.value::<u64>(), sum);
-        }
-        for _ in 0..2 {
-            assert_limited(acme.command(&add("acme", 1)).key("c").await, "--token-keys");
-        }
-        assert_eq!(acme.command(&add("acme", 5)).key("a").await.body["code"], "key_reused");
-        assert_eq!(acme.command(&add("acme", 1)).await.value::<u64>(), 3);
-        assert_eq!(beta.command(&add("beta", 1)).key("c").await.status, 200);
-        service.stop().await;
+    let service = TestHost::start(host(), &["--token-keys=2", "--request-timeout=4m"]).await;
+    let [acme, beta] = ["acme", "beta"].map(|name| service.caller(name, ALL));
+    for (key, sum) in [("a", 1), ("a", 1), ("a", 1), ("b", 2), ("a", 1), ("b", 2)] {
+        assert_eq!(acme.command(&add("acme", 1)).key(key).await.value::<u64>(), sum);
     }
+    for _ in 0..2 {
+        assert_limited(acme.command(&add("acme", 1)).key("c").await, "--token-keys");
+    }
+    assert_eq!(acme.command(&add("acme", 5)).key("a").await.body["code"], "key_reused");
+    assert_eq!(acme.command(&add("acme", 1)).await.value::<u64>(), 3);
+    assert_eq!(beta.command(&add("beta", 1)).key("c").await.status, 200);
+    service.stop().await;
 }

@@ -59,12 +59,11 @@ async fn the_hash_in_the_log_is_that_of_the_documented_form() {
 }
 
 #[tokio::test]
-async fn the_commands_of_an_upgrade_can_be_repeated_and_keep_the_keys() {
+async fn the_switch_to_strict_mode_can_be_repeated_and_keeps_the_keys() {
     let site = Site::new("tables");
-    let node = site.start(0, 1, "--old-rules").ready().await;
+    let node = site.start(0, 1, "").ready().await;
     let before = node.add("a").await;
     for _ in 0..2 {
-        site.ends("upgrade finish --data-dir n0", 0, "is finished");
         site.ends("upgrade strict --data-dir n0", 0, "in strict mode");
     }
     assert_eq!(node.add("a").await, before);

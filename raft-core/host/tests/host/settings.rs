@@ -13,7 +13,7 @@ async fn a_flag_overrides_a_variable_which_overrides_the_file() {
     fs::write(
         site.path("notes.toml"),
         "\u{feff}motto = 'file'\r\ndata_dir = 'kept'\r\nmax-feeds = 9\n\
-         no-auth = true\ndev = false\nold-rules = false\ntable-buffer-bytes = '48MiB'",
+         no-auth = true\ndev = false\nloud = false\ntable-buffer-bytes = '48MiB'",
     )
     .unwrap();
     for (variable, flags, expected) in
@@ -37,7 +37,7 @@ fn a_mistake_names_its_cause_and_creates_no_data() {
     fs::write(site.path("switch.toml"), "no-auth = true").unwrap();
     for (arguments, code, words) in [
         ("serve --bootstrap-expect 1 --tokens tokens --config switch.toml", 2, "either"),
-        ("restore lost --bootstrap-expect 1 --no-auth --motto m --old-rules", 1, "lost"),
+        ("restore lost --bootstrap-expect 1 --no-auth --motto m --loud", 1, "lost"),
         ("restore lost --bootstrap-expect 1 --never-votes sundays", 1, "lost"),
         ("", 2, "notes serve --dev"),
         ("serve --help", 0, "NOTES_MOTTO"),

@@ -47,14 +47,6 @@ impl Additions {
 
 #[tonic::async_trait]
 impl UpgradeService for Additions {
-    async fn finish_upgrade(&self, request: Request<FinishUpgradeRequest>) -> Answer<Done> {
-        let finishing = async {
-            let finished = self.replica.node.finish_upgrade(QUORUM_TIMEOUT).await;
-            finished.map(|()| Done {}).map_err(refused)
-        };
-        self.replica.act(&request, "upgrade finish", "").run(finishing).await
-    }
-
     async fn enable_strict_mode(&self, request: Request<FinishUpgradeRequest>) -> Answer<Done> {
         use StrictModeError::{NoTables, Unreachable};
         let node = &self.replica.node;

@@ -21,7 +21,7 @@ pub fn of(program: Program, content: ReadContent) -> Particulars {
         content,
         audit_log: None,
         clock_consequence: "All leases and timers that would have expired meanwhile expire at \
-            once. So do idempotency keys from before `upgrade finish`.",
+            once. So do idempotency keys that a release before 0.1.2 has stored.",
         after_new_voters: None,
         after_restore: None,
         after_new_authority: "Give it to all clients too.",

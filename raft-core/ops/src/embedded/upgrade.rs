@@ -13,9 +13,6 @@ use crate::program::Program;
 
 #[derive(Subcommand)]
 pub enum UpgradeCommand {
-    /// Let idempotency keys outlast outages, and refuse other requests under them. A leader of this
-    /// release does that by itself.
-    Finish(Target),
     /// Switch the tables to strict mode, in which keys sort by their `Ord`. All nodes must run.
     /// Nothing changes if the rows do not suit it. The leader tries that once for each build.
     Strict {
@@ -28,20 +25,14 @@ pub enum UpgradeCommand {
 
 impl UpgradeCommand {
     pub(super) async fn run(self, program: Program) -> anyhow::Result<()> {
-        let (Self::Finish(target) | Self::Strict { target, .. }) = &self;
+        let Self::Strict { confirmation, target } = self;
+        confirmation.ask("Writes wait while the tables are sorted. This cannot be undone.")?;
+
         let node = target.node(program, SORT_TIMEOUT);
         let request = FinishUpgradeRequest {};
-        if let Self::Strict { confirmation, .. } = &self {
-            confirmation.ask("Writes wait while the tables are sorted. This cannot be undone.")?;
-            node.call(async |to| UpgradeServiceClient::new(to).enable_strict_mode(request).await)
-                .await?;
-            let done = "The tables are in strict mode.";
-            result(target.json, &json!({ "strict": true }), done);
-        } else {
-            node.call(async |to| UpgradeServiceClient::new(to).finish_upgrade(request).await)
-                .await?;
-            result(target.json, &json!({ "finished": true }), "The upgrade is finished.");
-        }
+        node.call(async |to| UpgradeServiceClient::new(to).enable_strict_mode(request).await)
+            .await?;
+        result(target.json, &json!({ "strict": true }), "The tables are in strict mode.");
         Ok(())
     }
 }

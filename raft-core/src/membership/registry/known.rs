@@ -33,8 +33,6 @@ pub(crate) struct KnownMembers {
     pub(crate) listed: BTreeMap<NodeId, MemberRecord>,
     /// Descriptions that nodes gave of themselves in their last hello or hello reply.
     pub(crate) self_reported: BTreeMap<NodeId, MemberRecord>,
-    /// Releases that members named in their last hello or hello reply.
-    pub(crate) releases: BTreeMap<NodeId, u32>,
     /// Addresses of members as reported by other members.
     pub(crate) hinted: BTreeMap<NodeId, String>,
     /// Removed nodes, which are refused forever.

@@ -8,60 +8,34 @@ use tokio::time::sleep;
 
 use crate::consensus::Engine;
 use crate::consensus::apply::sessions::keys::growth::Usage;
-use crate::membership::client::MemberClient;
 use crate::node::leading::lead::Lead;
-use crate::node::leading::releases::outdated;
 use crate::node::leading::task::Leading;
 use crate::proposals::key_limits::limits_entry;
 
 /// Time between two looks at a table that is grown or nearly full.
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// Time between two rounds of questions to the members. A rollout takes much longer.
-const PAUSE: Duration = Duration::from_secs(2);
-
 /// Time after which a size that is not in force yet is chosen anew.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs until the node stops.
-pub(crate) async fn run(leading: Leading, members: MemberClient) {
+pub(crate) async fn run(leading: Leading) {
     // A cluster with few keys costs no read after an election.
     let mut usages = leading.forward.engine.key_usage();
     if usages.wait_for(Option::is_some).await.is_ok() {
-        leading.run_each_time(Box::new(move |lead| Box::pin(resize(lead, members.clone())))).await;
+        leading.run_each_time(Box::new(|lead| Box::pin(resize(lead)))).await;
     }
 }
 
-async fn resize(lead: Lead, members: MemberClient) {
+async fn resize(lead: Lead) {
     let engine = &lead.forward.engine;
     let mut usages = engine.key_usage();
-    let mut reported = Vec::new();
     loop {
         let Ok(Some(usage)) = usages.wait_for(Option::is_some).await.map(|it| *it) else { return };
-        let Some(limits) = wanted(engine, usage).await else {
-            sleep(INTERVAL).await;
-            continue;
-        };
-
-        // A leader of 0.1.4 would neither shrink a grown table nor mind its replies. A smaller size
-        // must not wait for anybody, because it bounds the memory.
-        let grows = limits.keys > usage.keys;
-        let outdated = if grows { outdated(&lead, &members).await } else { Vec::new() };
-        if outdated.is_empty() {
+        if let Some(limits) = wanted(engine, usage).await {
             propose(&lead, limits).await;
-            sleep(INTERVAL).await;
-            continue;
         }
-
-        if outdated != reported {
-            tracing::warn!(
-                members = ?outdated,
-                "the table of idempotency keys cannot grow until these members are known to run \
-                 0.2.0 or later; upgrade or start them, or set limits"
-            );
-            reported = outdated;
-        }
-        sleep(PAUSE).await;
+        sleep(INTERVAL).await;
     }
 }
 

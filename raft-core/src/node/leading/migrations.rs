@@ -12,7 +12,6 @@ use tokio::time::{Instant, sleep};
 use crate::consensus::apply::machine::Machine;
 use crate::membership::client::MemberClient;
 use crate::node::leading::lead::Lead;
-use crate::node::leading::releases;
 use crate::node::leading::task::{Leading, PATIENCE};
 use crate::types::obstacle::MIGRATION_TASK;
 use crate::types::read_level::ReadLevel;
@@ -24,10 +23,6 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// Commands wait during a rehearsal, so one that is in vain is followed by a pause of this many
 /// times its duration.
 const PAUSE_FACTOR: u32 = 10;
-
-/// Time between two rounds of asking the members for their releases, so that a series of migrations
-/// does not wait for an absent member each time.
-const ASKING_PAUSE: Duration = Duration::from_secs(5);
 
 /// Why the leader has not proposed a wake-up, or not with success.
 pub(super) struct Hindrance {
@@ -58,37 +53,17 @@ impl From<ProposeError> for Hindrance {
 pub(crate) struct Migrations {
     machine: Machine,
     members: MemberClient,
-    asked_at: Option<Instant>,
 }
 
 impl Migrations {
     pub(crate) fn of(machine: &Machine, members: &MemberClient) -> Migrations {
-        Migrations { machine: machine.clone(), members: members.clone(), asked_at: None }
+        Migrations { machine: machine.clone(), members: members.clone() }
     }
 
     /// Fails unless the leader may propose the migration of this version now. Returns the pause
     /// that must follow if that proposal is refused.
-    pub(super) async fn admit(&mut self, lead: &Lead, version: u32) -> Result<Duration, Hindrance> {
+    pub(super) async fn admit(&self, lead: &Lead, version: u32) -> Result<Duration, Hindrance> {
         self.check_voters(lead, version)?;
-
-        let mut outdated = releases::last_known_outdated(lead, &self.members);
-        if self.asked_at.is_none_or(|at| at.elapsed() > ASKING_PAUSE) {
-            outdated = releases::outdated(lead, &self.members).await;
-            self.asked_at = Some(Instant::now());
-        }
-        // An absent learner must not block the voters, and a new cluster needs only a majority to
-        // create its tables. If such a member does run 0.1.4, it stops at the entry.
-        outdated.retain(|id| {
-            let has_told = self.members.registry.reported_release(*id).is_some();
-            has_told || (version > 1 && lead.forward.engine.has_voter(*id))
-        });
-        if !outdated.is_empty() {
-            let why = format!(
-                "the members {outdated:?} are not known to run raft-core 0.2.0 or later; start, \
-                 upgrade or remove them"
-            );
-            return Err(Hindrance { outdated, ..Hindrance::new(why) });
-        }
 
         // This comes last, so that few commands can change the data before the proposal.
         let pause = self.rehearse().await?;

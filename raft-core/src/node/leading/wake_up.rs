@@ -50,12 +50,12 @@ async fn run(leading: Leading, migrations: Migrations, mut wake_ups: WakeUps) {
     }
 }
 
-async fn wake(lead: Lead, mut migrations: Migrations, mut wake_ups: WakeUps) {
+async fn wake(lead: Lead, migrations: Migrations, mut wake_ups: WakeUps) {
     let engine = &lead.forward.engine;
     let report = Report(&engine.observer().blocked_timers);
     let (mut pause, mut is_first) = (PAUSE_MIN, true);
     while let Some(due) = due(engine, &mut wake_ups, std::mem::take(&mut is_first)).await {
-        let outcome = propose(&lead, &mut migrations, &due).await;
+        let outcome = propose(&lead, &migrations, &due).await;
         sleep(PAUSE_MIN).await;
         let is_other = |next: &Option<WakeUp>| next.as_ref() != Some(&due);
         let Hindrance { why, outdated, pause: least_pause } = match outcome {
@@ -88,7 +88,7 @@ async fn wake(lead: Lead, mut migrations: Migrations, mut wake_ups: WakeUps) {
     }
 }
 
-async fn propose(lead: &Lead, migrations: &mut Migrations, due: &WakeUp) -> Result<(), Hindrance> {
+async fn propose(lead: &Lead, migrations: &Migrations, due: &WakeUp) -> Result<(), Hindrance> {
     let pause = match due.is_migration {
         true => migrations.admit(lead, due.command.version).await?,
         false => Duration::ZERO,

@@ -127,8 +127,8 @@ impl ClusterPlan {
         ClusterPlan { adjust: Box::new(adjust), ..self }
     }
 
-    /// Lets the cluster begin with the rules for idempotency keys of one from before 0.1.2, until
-    /// [`Node::finish_upgrade`](crate::Node::finish_upgrade).
+    /// Lets the cluster write a log like one from before 0.1.2. Until limits of keys are set, each
+    /// key then needs a session from [`Node::open_session_as`](crate::Node::open_session_as).
     #[must_use]
     pub fn keep_old_rules(mut self, keep: bool) -> ClusterPlan {
         self.internal.keep_old_rules = keep;

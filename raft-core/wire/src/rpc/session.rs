@@ -3,12 +3,10 @@
 mod retries;
 
 use std::collections::BTreeSet;
-use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::{Either, select};
 use telegraph_proto::raft;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
@@ -80,9 +78,8 @@ struct Number<'a> {
     lowest: u64,
 }
 
-/// Proposes the only command of the session that a key names, and opens the session if necessary.
-/// Sent again, the command is applied once and returns its first reply. Another request under a
-/// used key is refused.
+/// Proposes a command under an idempotency key. Sent again, the command is applied once and returns
+/// its first reply. Another request under a used key is refused.
 pub async fn propose_request<P: Propose>(
     proposer: &P,
     request: KeyedRequest,
@@ -145,36 +142,17 @@ async fn propose_keyed<P: Propose>(
     timeout: Duration,
     overload: Overload,
 ) -> Outcome {
-    let (began, deadline, id) = (Instant::now(), deadline(timeout), key.session_id());
-    let keyed = |command, sequence| {
-        let mut command = stamped(command, id, sequence, 1);
-        if let Some(session) = &mut command.session {
-            session.is_key = true;
-            session.request_hash = Some(hash);
-        }
-        command
+    let began = Instant::now();
+    let session = raft::Session {
+        client_id: key.session_id().into(),
+        sequence: 1,
+        lowest_unacknowledged: 1,
+        is_key: true,
+        request_hash: Some(hash),
+        ..<_>::default()
     };
-    // A leader with a table of keys answers the opening without a log entry.
-    let (opening, command) = (keyed(Command::new(Bytes::new()), 0), keyed(command, 1));
-    let opened = pin!(settle(proposer, &opening, deadline, overload));
-    let outcome = pin!(settle(proposer, &command, deadline, overload));
-    let both = match select(opened, outcome).await {
-        Either::Left((opened, outcome)) => (opened, outcome.await),
-        Either::Right((early @ Err(ProposeError::SessionExpired { .. }), opened)) => {
-            (opened.await, early)
-        }
-        // A known key is answered even while openings are refused.
-        Either::Right((outcome, _)) => return proposer.record(began, outcome),
-    };
-    let outcome = match both {
-        // The command arrived before the session was open.
-        (Ok(_), Err(ProposeError::SessionExpired { proposed: false })) => {
-            Box::pin(settle(proposer, &command, deadline, overload)).await
-        }
-        (Err(why), Err(ProposeError::SessionExpired { proposed: false })) => Err(why),
-        (_, outcome) => outcome,
-    };
-    proposer.record(began, outcome)
+    let command = wire_command(command, Some(session));
+    proposer.record(began, settle(proposer, &command, deadline(timeout), overload).await)
 }
 
 impl<P: Propose> Session<P> {
@@ -456,12 +434,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_command_with_a_key_opens_its_session_and_is_sent_again_if_it_came_first() {
-        let script = Script::new([unknown(), expired()]);
+    async fn a_command_with_a_key_opens_no_session_and_is_sent_again_only_without_a_reply() {
+        let script = Script::new([unknown()]);
         let request = KeyedRequest::new([7; 16], "request");
         let applied = propose_once(&script, request, Command::new("command"), LONG).await.unwrap();
         assert_eq!(applied.reply, "command");
-        assert_eq!(script.sequences(), [0, 1, 0, 1]);
+        assert_eq!(script.sequences(), [1, 1]);
     }
 
     #[tokio::test(start_paused = true)]

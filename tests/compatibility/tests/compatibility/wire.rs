@@ -10,12 +10,13 @@ use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto, Fil
 
 const RELEASED: &[u8] = include_bytes!("../../descriptors.bin");
 
-/// The beginnings of the facts that are removed on purpose. No released program uses them, and no
-/// stored data has them. The list is emptied when the next release is recorded.
+/// The beginnings of the facts that are removed on purpose. Nothing in the manual of the last
+/// release needs them, and no stored data has them. The list is emptied when the next release is
+/// recorded.
 const REMOVED: [&str; 3] = [
-    "rpc telegraph.raft.v1.RaftService/Propose(",
-    "message telegraph.raft.v1.ProposeRequest",
-    "field telegraph.raft.v1.ProposeRequest.",
+    "field telegraph.raft.v1.HelloReply.knows_key_limits ",
+    "field telegraph.raft.v1.HelloReply.can_accept_clock ",
+    "rpc telegraph.admin.v1.UpgradeService/FinishUpgrade(",
 ];
 
 /// Reserved numbers count singly, so that a range may grow. This bounds a range that ends at `max`.

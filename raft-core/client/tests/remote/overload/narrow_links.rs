@@ -61,9 +61,7 @@ impl Narrow {
         let cluster = plan.start_typed().await;
         let leader_id = cluster.leader().await;
         let follower_id = leader_id % 3 + 1;
-        cluster
-            .wait("the rules", || cluster.node(leader_id).internal().is_upgrade_finished())
-            .await;
+        cluster.wait("the rules", || cluster.node(leader_id).internal().has_new_rules()).await;
 
         // Each command has about a hundred bytes around it.
         let bits = u64::from(CAPACITY) * (HEAVY.bytes as u64 + 100) * 8;

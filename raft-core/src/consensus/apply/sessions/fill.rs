@@ -1,41 +1,24 @@
-//! Reports the fill of both tables, to operators and to the leader's admission of keys.
+//! Reports the fill of both tables, to operators and to the leader that sizes the table of keys.
 
 use crate::consensus::apply::sessions::Sessions;
+use crate::consensus::apply::sessions::keys::Keys;
 use crate::consensus::apply::sessions::keys::growth::Usage;
 use crate::telemetry::metrics::Metrics;
 
-/// Places in the table of sessions that idempotency keys leave free: a thirty-second of it.
-pub(crate) const RESERVED_SESSIONS: u64 = 4096;
-
 impl Sessions {
-    /// Returns the log time until which there is no room for a new key. Call it after `report`.
+    /// Returns the log time until which there is no room for a new key, or 0.
     pub(crate) fn keys_full_until(&self) -> u64 {
-        match &self.keys {
-            Some(keys) => keys.full_until(),
-            None => self.room_is_at_most_until(RESERVED_SESSIONS),
-        }
+        self.keys.as_ref().map_or(0, Keys::full_until)
     }
 
     /// The same for the time until which three quarters of the room are taken.
     pub(crate) fn keys_scarce_until(&self) -> u64 {
-        match &self.keys {
-            Some(keys) => keys.scarce_until(),
-            None => self.room_is_at_most_until(self.limits.sessions as u64 / 4),
-        }
+        self.keys.as_ref().map_or(0, Keys::scarce_until)
     }
 
     /// Returns the state of the table of keys, if its size may have to change.
     pub(crate) fn key_usage(&self, time_unix_ms: u64) -> Option<Usage> {
         self.keys.as_ref()?.usage(time_unix_ms)
-    }
-
-    fn room_is_at_most_until(&self, places: u64) -> u64 {
-        let room = self.limits.sessions.saturating_sub(self.open.len() - self.idle);
-        if room as u64 > places {
-            return 0;
-        }
-        let oldest_busy = self.by_use.range((self.idle_before_unix_ms, [0; 16])..).next();
-        oldest_busy.map_or(0, |(used, _)| used + self.limits.idle_ms)
     }
 
     /// Sets the gauges as of this log time.

@@ -6,7 +6,7 @@ use telegraph_proto::raft as proto;
 
 use crate::consensus::apply::sessions::{SessionDecision, SessionStamp, Sessions};
 use crate::consensus::outcome::SessionRejection;
-use crate::types::upgrade::RULES;
+use crate::types::release::RULES;
 
 impl Sessions {
     /// Returns whether entries are applied by the rules of 0.1.2.

@@ -28,7 +28,8 @@ fn a_starting_node_says_so_and_no_second_process_takes_its_socket() {
 
         let second = format!("serve {}", site.alone(1, 1).replace("-dir n1", "-dir n0"));
         site.ends(&second, 1, "in use by another node");
-        for line in ["health", "health --live", "member list", "backup a", "upgrade finish"] {
+        let upgrade = site.either("upgrade finish", "upgrade strict --yes");
+        for line in ["health", "health --live", "member list", "backup a", upgrade] {
             site.ends(line, 69, "is starting");
         }
         assert!(!site.ends(&format!("doctor {flags}"), 0, "is starting").contains("Stop the"));
@@ -56,11 +57,15 @@ fn each_act_of_an_operator_is_logged_with_its_outcome() {
 
         // An embedder's filter is its own.
         let is_embedder = site.kind == Kind::Embedder;
+        let upgrade = site.either(
+            ("upgrade finish", r#""upgrade finish""#, true),
+            ("upgrade strict --yes", r#""upgrade strict""#, false),
+        );
         for (line, act, succeeds) in [
             ("backup a.backup", r#""backup""#, true),
             ("backup b.backup --snapshot", r#""backup""#, true),
             ("backup --scheduled", r#""scheduled""#, true),
-            ("upgrade finish", r#""upgrade finish""#, true),
+            upgrade,
             ("accept-clock --yes", r#""accept-clock""#, false),
             ("log-level off", r#""log-level""#, !is_embedder),
             ("transfer n0", r#""transfer""#, true),
@@ -102,7 +107,7 @@ fn a_node_outlasts_the_reader_of_its_log() {
             health().then_some(())
         });
         site.ends("backup --scheduled", 0, "Wrote");
-        site.ends("upgrade finish", 0, "");
+        site.ends("transfer n0", 0, "");
         assert!(!site.ends("status", 0, "").contains("has ended"));
 
         node.signal("INT");

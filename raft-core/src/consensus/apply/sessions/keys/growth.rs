@@ -1,8 +1,8 @@
 //! Chooses the size of a table of keys whose limits no operator has set.
 //!
-//! The leader proposes each size as ordinary `KeyLimits`, which 0.1.4 applies in the same way. So
-//! nothing here decides about an entry, and only the limits themselves can tell a grown table from
-//! an operator's. They also do so after a restart, a restore, or a snapshot that 0.1.4 has written.
+//! The leader proposes each size as ordinary `KeyLimits`. So nothing here decides about an entry,
+//! and only the limits themselves can tell a grown table from an operator's. They also do so after
+//! a restart or a restore.
 //!
 //! A limit takes no memory: a grown table drops its keys after five minutes. So the table grows in
 //! one step to the largest size that its replies allow, and follows their length from then on.

@@ -1,5 +1,5 @@
 //! An upgrade from a release that is taken back after its first node, a whole one that is rolled
-//! back too, and a third that is finished. The callers go on throughout.
+//! back too, and a third that stays. The callers go on throughout.
 
 use std::time::Duration;
 
@@ -23,9 +23,6 @@ pub(crate) fn run(seed: u64, pause: Duration) {
     for build in [Build::Present, Build::Release, Build::Present] {
         roll(&mut service, build);
     }
-    with_retry(&mut service, |service| {
-        wait_until("the upgrade is finished", PATIENCE, || finishes(service, NODES[0]));
-    });
     with_retry(&mut service, |service| _ = faults::kill(service, &NODES));
     service.finish();
 }
@@ -56,10 +53,6 @@ fn replace(service: &mut Service, host: u8, build: Build, end: fn(&mut Service, 
 
 fn crash(service: &mut Service, host: u8) {
     service.crash(&[host]);
-}
-
-fn finishes(service: &mut Service, host: u8) -> bool {
-    service.order(host, "upgrade finish", &[Whole])
 }
 
 /// Repeats a write from before a step after it, and checks that no node has lost or doubled any.
