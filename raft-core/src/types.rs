@@ -4,6 +4,7 @@
 //! know as well are in the crate `raft-core-wire`.
 //!
 //! - `membership.rs`, `name.rs`: members, and changes to them.
+//! - `entry_kind.rs`: the kinds of entries in the log, among them the engine's own.
 //! - `waiting.rs`: why a node does not belong to a cluster yet.
 //! - `rejection.rs`: why one node refuses another.
 //! - `status.rs`, `readiness.rs`: a node as it sees itself.
@@ -19,6 +20,7 @@ pub(crate) mod blocked_timers;
 pub(crate) mod build_id;
 pub(crate) mod changed_reply;
 pub(crate) mod checked_types;
+pub(crate) mod entry_kind;
 pub(crate) mod formation_veto;
 pub(crate) mod key_limits;
 pub(crate) mod log_time;

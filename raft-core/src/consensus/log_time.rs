@@ -23,6 +23,7 @@ use crate::identity::clock_gap;
 use crate::identity::text_file::DataFiles;
 use crate::identity::time_floor::TimeFloor;
 use crate::runtime::tasks::blocking;
+use crate::types::entry_kind::tick;
 use crate::types::log_time::{LogTime, SLEWED_MAX_MS};
 
 /// Time between two checks of the clocks. Each may slew by a millisecond, which makes 0.1 %.
@@ -180,15 +181,8 @@ impl Engine {
         let keys_are_full = self.has_new_rules() && self.keys_full_until() > applied_ms;
         let idle_max_ms = if keys_are_full { FULL_IDLE_MAX_MS } else { IDLE_MAX_MS };
         let lag_ms = Some(time_unix_ms - applied_ms).filter(|lag| *lag > idle_max_ms)?;
-        // The session has no id, so no state machine or subscriber sees the command.
-        let session = Some(proto::Session::default());
-        let tick = proto::Command {
-            version: 1,
-            time_unix_ms,
-            session,
-            serving_since_unix_ms: self.serving_since(time_unix_ms),
-            ..Default::default()
-        };
+        let serving_since_unix_ms = self.serving_since(time_unix_ms);
+        let tick = proto::Command { time_unix_ms, serving_since_unix_ms, ..tick() };
         let mut last = None;
         // A round covers the longest outage that is believed.
         for _ in 0..lag_ms.div_ceil(LEAP_MAX_MS).min(4400) {

@@ -19,7 +19,7 @@ use crate::consensus::types::{
     LogEntry, LogId, MemberInfo, Membership, Payload, Proposal, StoredMembership, Vote, log_id,
     position,
 };
-use crate::types::release::RULES;
+use crate::types::entry_kind::EntryKind;
 
 /// Error for bytes that are not a message of `raft.proto`, or for a message with missing or
 /// impossible values.
@@ -158,7 +158,7 @@ pub(crate) fn read_stored(
 impl Proposal {
     /// Encodes a command.
     pub(crate) fn new(command: &proto::Command) -> Proposal {
-        if stops_older_releases(command) {
+        if EntryKind::of(command).is_of_engine() {
             // A release that lacks this command stops here, instead of applying differently.
             let marked = proto::Command { version: u32::MAX, ..command.clone() };
             return Proposal(marked.encode_to_vec().into());
@@ -169,20 +169,11 @@ impl Proposal {
     /// Decodes the command. Its payload shares these bytes. Fails if they are not a command.
     pub(crate) fn command(&self) -> Result<proto::Command, Malformed> {
         let mut command = proto::Command::decode(self.0.clone())?;
-        if stops_older_releases(&command) {
+        if EntryKind::of(&command).is_of_engine() {
             command.version = 1;
         }
         Ok(command)
     }
-}
-
-fn stops_older_releases(command: &proto::Command) -> bool {
-    command.session.as_ref().is_some_and(|session| {
-        session.key_limits.is_some()
-            || session.accepts_clock
-            || session.enables_strict_mode
-            || session.enables_rules == RULES
-    })
 }
 
 /// `Entry` of `raft.proto` without decoding its command: in protobuf, a nested message is encoded

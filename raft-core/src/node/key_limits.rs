@@ -11,7 +11,7 @@ use crate::consensus::apply::sessions::keys::KEYS_MAX;
 use crate::consensus::apply::sessions::keys::growth::{is_automatic, is_grown};
 use crate::error::KeyLimitsError;
 use crate::node::Node;
-use crate::proposals::key_limits::limits_entry;
+use crate::types::entry_kind::EngineEntry;
 
 /// Bounds of the time for which keys are kept. Values outside are taken for a wrong unit.
 const KEEP_FOR: RangeInclusive<Duration> =
@@ -78,7 +78,10 @@ impl Node {
         let is_same =
             |it: proto::KeyLimits| it == limits || (is_automatic(it) && is_automatic(limits));
         if !self.applied_key_limits().is_some_and(is_same) {
-            self.record(began, self.attempt(limits_entry(limits), deadline).await)?;
+            self.record(
+                began,
+                self.attempt(EngineEntry::KeyLimits(limits).command(), deadline).await,
+            )?;
         }
         Ok(())
     }

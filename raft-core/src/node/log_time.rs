@@ -2,14 +2,12 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-use raft_core_wire::command::Command;
-use raft_core_wire::rpc::propose::{Propose as _, deadline, wire_command};
-use telegraph_proto::raft::Session;
+use raft_core_wire::rpc::propose::{Propose as _, deadline};
 use tokio::time::Instant;
 
 use crate::node::Node;
 use crate::types::blocked_timers::BlockedTimers;
+use crate::types::entry_kind::EngineEntry;
 use crate::types::log_time::{AcceptClockError, LogTime};
 
 impl Node {
@@ -40,9 +38,7 @@ impl Node {
     /// The call cannot be undone.
     pub async fn accept_clock(&self, timeout: Duration) -> Result<(), AcceptClockError> {
         let (began, deadline) = (Instant::now(), deadline(timeout));
-        let session =
-            Session { client_id: vec![0; 16].into(), accepts_clock: true, ..Session::default() };
-        let command = wire_command(Command::new(Bytes::new()), Some(session));
+        let command = EngineEntry::AcceptClock.command();
         self.record(began, self.attempt(command, deadline).await)?;
         Ok(())
     }

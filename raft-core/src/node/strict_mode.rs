@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::error::StrictModeError;
 use crate::node::Node;
-use crate::node::leading::new_cluster::strict_mode_entry;
+use crate::types::entry_kind::EngineEntry;
 
 impl Node {
     /// Switches the tables of `raft-core-redb` to strict mode on all members, and returns the
@@ -28,7 +28,8 @@ impl Node {
         }
         self.read_before_proposing(timeout).await?;
         self.check_all_have_tables(deadline).await?;
-        let applied = self.record(began, self.attempt(strict_mode_entry(), deadline).await)?;
+        let entry = EngineEntry::StrictMode.command();
+        let applied = self.record(began, self.attempt(entry, deadline).await)?;
         match &applied.reply[..] {
             [] => Ok(applied.position),
             why => Err(StrictModeError::Refused(String::from_utf8_lossy(why).into())),

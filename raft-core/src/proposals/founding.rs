@@ -5,26 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
-use raft_core_wire::command::Command;
-use raft_core_wire::rpc::propose::wire_command;
-use telegraph_proto::raft as proto;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::consensus::Engine;
 use crate::consensus::in_flight::Permit;
-use crate::types::release::RULES;
+use crate::types::entry_kind::EngineEntry;
 
 /// Longest pause between two attempts to submit the entry.
 const PAUSE: Duration = Duration::from_secs(1);
-
-/// Returns the entry that switches to the rules of 0.1.2.
-fn rules_entry() -> proto::Command {
-    let client_id = vec![0; 16].into();
-    let session = proto::Session { client_id, enables_rules: RULES, ..Default::default() };
-    wire_command(Command::new(Bytes::new()), Some(session))
-}
 
 #[derive(Debug)]
 pub(crate) struct Founding {
@@ -78,8 +67,9 @@ impl Founding {
         };
 
         // The entry has no time, so that log time still begins with the first command.
+        let entry = EngineEntry::NewRules.command();
         if *submitted_in != term
-            && engine.submit(&rules_entry(), Some(term), Permit::unlimited()).await.is_ok()
+            && engine.submit(&entry, Some(term), Permit::unlimited()).await.is_ok()
         {
             *submitted_in = term;
         }

@@ -3,9 +3,6 @@
 //! The leader chooses a size by what it has applied, and an operator's entry may be on its way by
 //! then. The entry itself has no condition on the limits before it.
 
-use bytes::Bytes;
-use raft_core_wire::command::Command;
-use raft_core_wire::rpc::propose::wire_command;
 use telegraph_proto::raft as proto;
 use tokio::sync::Mutex;
 
@@ -14,13 +11,6 @@ use crate::consensus::apply::sessions::keys::growth::is_automatic;
 use crate::consensus::in_flight::Permit;
 use crate::consensus::propose::Submitted;
 use crate::consensus::refusal::NotLeading;
-
-/// Returns the entry that sets limits.
-pub(crate) fn limits_entry(limits: proto::KeyLimits) -> proto::Command {
-    let client_id = vec![0; 16].into();
-    let session = proto::Session { client_id, key_limits: Some(limits), ..Default::default() };
-    wire_command(Command::new(Bytes::new()), Some(session))
-}
 
 #[derive(Debug, Default)]
 pub(crate) struct LimitsGate {

@@ -13,8 +13,7 @@ use raft_core_wire::error::ProposeError;
 use raft_core_wire::limits::NESTING_LEVELS;
 use raft_core_wire::member::{Member, NodeId};
 use raft_core_wire::rpc::propose::Patience;
-use raft_core_wire::rpc::reply::Outcome;
-use telegraph_proto::raft::{Command, Session};
+use telegraph_proto::raft::Command;
 use tokio::sync::mpsc;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -35,10 +34,8 @@ use crate::proposals::line::{Line, Offer, Pending, Waiter};
 use crate::runtime::tasks::TaskSet;
 use crate::storage::disk_space::LowDisk;
 use crate::types::checked_types::CheckedTypes;
+use crate::types::entry_kind::{EngineEntry, EntryKind};
 use crate::types::typed_support::{FreesSpace, TypedSupport};
-
-/// Length of a session id, in bytes.
-const CLIENT_ID_BYTES: usize = 16;
 
 /// Time for which commands wait until the versions that voters have reported are in the log.
 const RECORDING_WAIT: Duration = Duration::from_secs(10);
@@ -119,16 +116,14 @@ impl Proposer {
         if bytes > limit {
             return Err(ProposeError::TooLarge { bytes, limit });
         }
-        match &command.session {
-            Some(session) if session.enables_strict_mode && !self.has_strict_mode() => {
+        match EntryKind::of(command) {
+            EntryKind::Engine(EngineEntry::StrictMode) if !self.has_strict_mode() => {
                 Err(ProposeError::VersionNotReadable {
                     version: u32::MAX,
                     by: vec![self.node_id()],
                 })
             }
-            Some(session) if session.client_id.len() != CLIENT_ID_BYTES => {
-                Err(ProposeError::SessionExpired { proposed: false })
-            }
+            EntryKind::Tick => Err(ProposeError::SessionExpired { proposed: false }),
             _ => Ok(()),
         }
     }
@@ -179,40 +174,35 @@ impl Proposer {
         permit: Option<Permit>,
     ) -> Pending {
         let command = &offer.command;
-        let stamp = match command.session.as_ref().is_some_and(|session| session.accepts_clock) {
-            true => stamp.and(self.engine.wall_of_majority().ok_or(NotLeading::NotNow)),
-            false => stamp,
+        let kind = EntryKind::of(command);
+        let stamp = match kind {
+            EntryKind::Engine(EngineEntry::AcceptClock) => {
+                stamp.and(self.engine.wall_of_majority().ok_or(NotLeading::NotNow))
+            }
+            _ => stamp,
         };
         // Only a leader may refuse a command for good.
         let time_unix_ms = match stamp {
             Ok(time_unix_ms) => time_unix_ms,
             Err(why) => return Pending::Answered(Err(why)),
         };
-        if self.engine.may_hand_over_backlog() {
-            return Pending::Answered(Err(NotLeading::NotNow));
-        }
-        let is_application = command.session.as_ref().is_none_or(|session| session.sequence > 0);
-        if is_application && self.engine.guards().refuse_commands() {
-            return Pending::Answered(Err(NotLeading::NotNow));
-        }
-        if self.awaits_strict_mode.load(Ordering::Relaxed)
-            && is_application
-            && self.engine.has_no_history()
-            && !self.low_disk.refuses()
-        {
+        if self.holds_back(kind) {
             return Pending::Answered(Err(NotLeading::NotNow));
         }
         if self.founding.is_open() {
             // Before the switch, a key would be taken for a session that nobody has opened.
             let has_switched = Box::pin(self.founding.switch()).await;
-            if !has_switched && command.session.as_ref().is_some_and(|session| session.is_key) {
+            if !has_switched && matches!(kind, EntryKind::Keyed { .. }) {
                 return Pending::Answered(Err(NotLeading::NotNow));
             }
         }
-        if let Some(outcome) = self.answer_key_opening(command) {
-            return Pending::Answered(Ok(outcome));
+        // Members and clients of 0.2.0 send this beside each keyed command. It needs no log entry.
+        if let EntryKind::KeyOpening(_) = kind {
+            let applied = self.engine.applied().borrow().unwrap_or_default();
+            return Pending::Answered(Ok(Ok(Applied::new(applied, Bytes::new(), false))));
         }
-        let mut permit = match self.accept(command, permit) {
+
+        let mut permit = match self.accept(command, kind, permit) {
             Ok(permit) => permit,
             Err(ProposeError::VersionNotReadable { version, by }) if self.awaits(version, &by) => {
                 return Pending::Answered(Err(NotLeading::NotNow));
@@ -225,7 +215,7 @@ impl Proposer {
         };
 
         // The opening of a session is no work for the state machine, so it need not wait.
-        if is_application && !permit.enter(offer.deadline, &self.engine) {
+        if kind.is_of_service() && !permit.enter(offer.deadline, &self.engine) {
             let (waiter, pending) = Waiter::new(offer, permit);
             if waiter.is_patient() && self.in_flight.is_crowded() {
                 return Pending::Answered(Ok(Err(ProposeError::Overloaded)));
@@ -238,12 +228,12 @@ impl Proposer {
         let Offer { command, term, outbox, .. } = offer;
         let serving_since_unix_ms = self.engine.serving_since(time_unix_ms);
         let command = Command { time_unix_ms, decodable, serving_since_unix_ms, ..command };
-        let submitted = match command.session.as_ref().and_then(|session| session.key_limits) {
-            Some(limits) => {
+        let submitted = match kind {
+            EntryKind::Engine(EngineEntry::KeyLimits(limits)) => {
                 let gate = &self.limits_gate;
                 Box::pin(gate.submit(&self.engine, (&command, limits), term, permit)).await
             }
-            None => self.engine.submit_for(outbox, &command, term, permit).await,
+            _ => self.engine.submit_for(outbox, &command, term, permit).await,
         };
         match submitted {
             Ok(submitted) => Pending::Submitted(submitted),
@@ -320,7 +310,7 @@ impl Proposer {
 
     /// Returns whether only a member may propose a command.
     pub(crate) fn is_for_members(&self, command: &Command) -> bool {
-        is_of_the_engine(command)
+        EntryKind::of(command).is_of_engine()
             || self.typed.as_ref().is_some_and(|typed| (typed.is_for_members)(&command.payload))
     }
 
@@ -329,12 +319,15 @@ impl Proposer {
         self.registry.member(id?)
     }
 
-    /// Answers the opening that members and clients of 0.2.0 send beside each keyed command. A key
-    /// needs no session, so this takes no log entry.
-    fn answer_key_opening(&self, command: &Command) -> Option<Outcome> {
-        command.session.as_ref().filter(|session| session.is_key && session.sequence == 0)?;
-        let applied = self.engine.applied().borrow().unwrap_or_default();
-        Some(Ok(Applied::new(applied, Bytes::new(), false)))
+    /// Returns whether an entry has to wait, although this node leads.
+    fn holds_back(&self, kind: EntryKind) -> bool {
+        let awaits_strict_mode = || {
+            self.awaits_strict_mode.load(Ordering::Relaxed)
+                && self.engine.has_no_history()
+                && !self.low_disk.refuses()
+        };
+        let takes_no_command = || self.engine.guards().refuse_commands() || awaits_strict_mode();
+        self.engine.may_hand_over_backlog() || (kind.is_of_service() && takes_no_command())
     }
 
     /// Returns `true` if a command should wait, because the voters that hold its version back may
@@ -380,14 +373,19 @@ impl Proposer {
 
     /// Counts a command as in flight. Fails if it cannot be accepted now: too many others are in
     /// flight, disk space is low, or a voter cannot read its version.
-    fn accept(&self, command: &Command, permit: Option<Permit>) -> Result<Permit, ProposeError> {
+    fn accept(
+        &self,
+        command: &Command,
+        kind: EntryKind,
+        permit: Option<Permit>,
+    ) -> Result<Permit, ProposeError> {
         self.check(command)?;
         let permit = match permit {
             Some(permit) => permit,
-            None if is_of_the_engine(command) => Permit::unlimited(),
+            None if kind.is_of_engine() => Permit::unlimited(),
             None => self.in_flight.admit(command.payload.len()).ok_or(ProposeError::Overloaded)?,
         };
-        if self.low_disk.refuses() && !self.relieves_disk(command) {
+        if self.low_disk.refuses() && !self.relieves_disk(command, kind) {
             return Err(ProposeError::LowDisk);
         }
         let version = command.version;
@@ -397,20 +395,20 @@ impl Proposer {
     }
 
     /// Returns whether a command is accepted on a low disk.
-    fn relieves_disk(&self, command: &Command) -> bool {
+    fn relieves_disk(&self, command: &Command, kind: EntryKind) -> bool {
         let Some(frees_space) = self.frees_space else { return false };
         // Before the first command there is nothing to free, and strict mode may have to come
         // first.
         if self.low_disk.refuses_all() || self.engine.has_no_history() {
             return false;
         }
-        match command.session.as_ref().filter(|session| session.sequence == 0) {
+        match kind {
+            EntryKind::Tick | EntryKind::Engine(_) => false,
             // A session is opened before its commands are known.
-            Some(session) => {
-                let opens = session.client_id.iter().any(|byte| *byte != 0);
-                opens && self.low_disk.has_room_for_sessions()
+            EntryKind::Opening(_) | EntryKind::KeyOpening(_) => {
+                self.low_disk.has_room_for_sessions()
             }
-            None => {
+            EntryKind::Plain | EntryKind::InSession(_) | EntryKind::Keyed { .. } => {
                 let version = command.version;
                 let payload = &command.payload[..];
                 let ask = || catch_unwind(|| frees_space(version, payload)).unwrap_or(false);
@@ -418,24 +416,6 @@ impl Proposer {
             }
         }
     }
-}
-
-/// Returns whether a command changes a setting of the engine, such as the limits of keys.
-fn is_of_the_engine(command: &Command) -> bool {
-    let Some(session) = &command.session else { return false };
-    // Each field is named, so that a new one cannot become open to clients unnoticed.
-    let Session {
-        client_id: _,
-        sequence: _,
-        lowest_unacknowledged: _,
-        is_key: _,
-        request_hash: _,
-        key_limits,
-        accepts_clock,
-        enables_strict_mode,
-        enables_rules,
-    } = session;
-    key_limits.is_some() || *accepts_clock || *enables_strict_mode || *enables_rules != 0
 }
 
 /// Returns the deadline by which a caller on this node is judged. It is the one that a follower

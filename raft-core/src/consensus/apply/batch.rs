@@ -14,13 +14,14 @@ use thiserror::Error;
 
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
 use crate::consensus::apply::repeats::Repeat;
-use crate::consensus::apply::sessions::record::{RecordChange, client_id};
-use crate::consensus::apply::sessions::{PendingReply, SessionDecision, SessionStamp};
+use crate::consensus::apply::sessions::record::RecordChange;
+use crate::consensus::apply::sessions::{PendingReply, SessionDecision, Sessions};
 use crate::consensus::outcome::{ComparedRequest, ProposalOutcome, SessionRejection};
 use crate::consensus::types::{LogEntry, LogId, Payload, position};
 use crate::consensus::wire::Malformed;
 use crate::state_machine::Entry;
 use crate::storage::replies::record::ReplyRecord;
+use crate::types::entry_kind::{EngineEntry, EntryKind, SessionStamp};
 
 /// Error for a committed command that this node cannot read, or for a state to which such commands
 /// were applied. All voters could read them when they were proposed, so this node runs an older
@@ -65,7 +66,7 @@ pub(crate) struct DecidedBatch {
     pub(crate) entries: Vec<Entry>,
     /// Commands among `entries` whose replies are to be stored.
     pub(crate) pending: Vec<PendingReply>,
-    /// Indexes of the skipped commands, in order. Commands that open a session are not included.
+    /// Indexes of the skipped commands, in order. Only those of the service are included.
     pub(crate) skipped: Vec<u64>,
     /// Positions of the same commands.
     skipped_at: Vec<Position>,
@@ -120,9 +121,9 @@ impl DecidedBatch {
                     let what = "command";
                     return Err(NewerVersion { what, position: at, version, readable }.into());
                 }
-                let opens = command.session.as_ref().is_some_and(|it| it.sequence == 0);
-                let answer = self.command(at, command, engine_state);
-                if !opens && !matches!(answer, EntryReply::Reply(_)) {
+                let kind = EntryKind::of(&command);
+                let answer = self.command(at, kind, command, engine_state);
+                if kind.is_of_service() && !matches!(answer, EntryReply::Reply(_)) {
                     self.skipped.push(at.index);
                     self.skipped_at.push(at);
                 }
@@ -192,78 +193,88 @@ impl DecidedBatch {
     fn command(
         &mut self,
         at: Position,
+        kind: EntryKind,
         command: proto::Command,
         engine_state: &mut EngineState,
     ) -> EntryReply {
-        engine_state.records.version = engine_state.records.version.max(command.version);
-        let before_ms = engine_state.records.time_unix_ms;
-        let time_unix_ms = engine_state.records.advance_time(command.time_unix_ms);
+        let EngineState { records, sessions, .. } = engine_state;
+        records.version = records.version.max(command.version);
+        let before_ms = records.time_unix_ms;
+        let time_unix_ms = records.advance_time(command.time_unix_ms);
         if before_ms > 0 {
             let served_from = command.serving_since_unix_ms.clamp(before_ms, time_unix_ms);
-            engine_state.sessions.add_outage(served_from - before_ms);
+            sessions.add_outage(served_from - before_ms);
         }
-        let enables_strict_mode = command.session.as_ref().is_some_and(|it| it.enables_strict_mode);
-        if let Some(session) = command.session.as_ref().filter(|_| !enables_strict_mode) {
-            if session.accepts_clock {
-                engine_state.records.time_unix_ms = time_unix_ms.max(command.time_unix_ms);
-                engine_state.sessions.add_outage(command.time_unix_ms.saturating_sub(time_unix_ms));
-                return EntryReply::Now(ProposalOutcome::default());
-            }
-            // With such a stamp, a leader only advances log time. Every release rejects it.
-            let Some(stamp) = stamp(session) else {
+
+        let mut entry = Entry::new(at, time_unix_ms, command.version, command.payload);
+        entry.decodable = command.decodable;
+        match kind {
+            EntryKind::Plain => return self.pass_on(entry),
+            EntryKind::InSession(stamp)
+            | EntryKind::Keyed { stamp, .. }
+            | EntryKind::Opening(stamp)
+            | EntryKind::KeyOpening(stamp) => return self.in_session(entry, kind, stamp, sessions),
+            EntryKind::Tick => {
                 return EntryReply::Now(ProposalOutcome::Refused(SessionRejection::Expired));
-            };
-            let sessions = &mut engine_state.sessions;
-            let keyed = sessions.admit_key(at, time_unix_ms, (stamp, session), self.entries.len());
-            if let Some(SessionDecision::Replay(first, _)) = keyed
-                && let Some(is_same) = sessions.is_same_request(stamp, session.request_hash)
-            {
-                self.compared.insert(self.answers.len(), ComparedRequest { first, is_same });
             }
-            match keyed.unwrap_or_else(|| sessions.admit(at, time_unix_ms, stamp)) {
-                SessionDecision::Apply => {
-                    let (client, sequence, nth) =
-                        (stamp.client, stamp.sequence, self.entries.len());
-                    self.pending.push(PendingReply { client, sequence, position: at, nth });
-                }
-                SessionDecision::Open(false) => return EntryReply::Now(ProposalOutcome::default()),
-                SessionDecision::Open(true) => {
-                    return EntryReply::Now(ProposalOutcome::Replayed(at, Bytes::new()));
-                }
-                SessionDecision::Replay(first, Some(reply)) => {
-                    return EntryReply::Now(ProposalOutcome::Replayed(first, reply));
-                }
-                SessionDecision::Replay(first, None) => {
-                    let nth = self.answers.len();
-                    self.repeats.push(Repeat { nth, session: stamp.client.into(), first });
-                    return EntryReply::First(first);
-                }
-                SessionDecision::Refuse(rejection) => {
-                    return EntryReply::Now(ProposalOutcome::Refused(rejection));
-                }
+            EntryKind::Engine(EngineEntry::StrictMode) => {
+                // A machine without tables skips what nobody could decode.
+                let switch = Entry { decodable: Some(false), enables_strict_mode: true, ..entry };
+                return self.pass_on(switch);
             }
+            EntryKind::Engine(EngineEntry::AcceptClock) => {
+                records.time_unix_ms = time_unix_ms.max(command.time_unix_ms);
+                sessions.add_outage(command.time_unix_ms.saturating_sub(time_unix_ms));
+            }
+            EntryKind::Engine(EngineEntry::KeyLimits(limits)) => sessions.set_key_limits(limits),
+            EntryKind::Engine(EngineEntry::NewRules) => sessions.enable_new_rules(),
         }
-        self.entries.push(Entry {
-            position: at,
-            time_unix_ms,
-            version: command.version,
-            payload: command.payload,
-            decodable: if enables_strict_mode { Some(false) } else { command.decodable },
-            enables_strict_mode,
-        });
+        EntryReply::Now(ProposalOutcome::default())
+    }
+
+    /// Decides about an entry of a session or of a key.
+    fn in_session(
+        &mut self,
+        entry: Entry,
+        kind: EntryKind,
+        stamp: SessionStamp,
+        sessions: &mut Sessions,
+    ) -> EntryReply {
+        let Entry { position, time_unix_ms, .. } = entry;
+        let nth = self.entries.len();
+        let keyed = sessions.admit_key(position, time_unix_ms, kind, nth);
+        if let Some(SessionDecision::Replay(first, _)) = keyed
+            && let Some(is_same) = sessions.is_same_request(kind)
+        {
+            self.compared.insert(self.answers.len(), ComparedRequest { first, is_same });
+        }
+
+        let outcome = match keyed.unwrap_or_else(|| sessions.admit(position, time_unix_ms, stamp)) {
+            SessionDecision::Apply => {
+                let SessionStamp { client, sequence, .. } = stamp;
+                self.pending.push(PendingReply { client, sequence, position, nth });
+                return self.pass_on(entry);
+            }
+            SessionDecision::Replay(first, None) => {
+                let nth = self.answers.len();
+                self.repeats.push(Repeat { nth, session: stamp.client.into(), first });
+                return EntryReply::First(first);
+            }
+            SessionDecision::Replay(first, Some(reply)) => ProposalOutcome::Replayed(first, reply),
+            SessionDecision::Open(false) => ProposalOutcome::default(),
+            SessionDecision::Open(true) => ProposalOutcome::Replayed(position, Bytes::new()),
+            SessionDecision::Refuse(rejection) => ProposalOutcome::Refused(rejection),
+        };
+        EntryReply::Now(outcome)
+    }
+
+    /// Adds an entry to those for the state machine, whose reply is then its outcome.
+    fn pass_on(&mut self, entry: Entry) -> EntryReply {
+        self.entries.push(entry);
         EntryReply::Reply(self.entries.len() - 1)
     }
 }
 
 fn is_refused(entry: &Entry, reply: &[u8]) -> bool {
     is_void(reply) && entry.decodable != Some(false)
-}
-
-/// Decodes the stamp of a command, or returns `None` if it is invalid.
-pub(crate) fn stamp(session: &proto::Session) -> Option<SessionStamp> {
-    Some(SessionStamp {
-        client: client_id(&session.client_id).ok()?,
-        sequence: session.sequence,
-        lowest_unacknowledged: session.lowest_unacknowledged,
-    })
 }

@@ -26,6 +26,7 @@ use crate::consensus::types::Payload;
 use crate::runtime::blocking::spawn_blocking;
 use crate::storage::replies::ReplyPage;
 use crate::types::applied_command::AppliedCommand;
+use crate::types::entry_kind::EntryKind;
 
 /// Maximum number of bytes of commands held in memory for one subscriber; a single longer command
 /// is held nevertheless. The limit is large enough to read the disk in few steps.
@@ -220,15 +221,12 @@ pub(super) fn change(record: Record) -> io::Result<Option<AppliedCommand>> {
     let position = Position { term: record.term, index: record.index };
     let Payload::Normal(proposal) = entry_of(record)?.payload else { return Ok(None) };
     let command = proposal.command().map_err(damaged)?;
-    let session = match command.session {
-        // This command only opens the session.
-        Some(session) if session.sequence == 0 => return Ok(None),
-        Some(session) => {
-            let client = SessionId::try_from(session.client_id.as_ref());
-            client.ok().map(|client| (client, session.sequence))
-        }
-        None => None,
-    };
+    let kind = EntryKind::of(&command);
+    if !kind.is_of_service() {
+        return Ok(None);
+    }
+
+    let session = kind.stamp().map(|stamp| (stamp.client.into(), stamp.sequence));
     let (time_unix_ms, version) = (command.time_unix_ms, command.version);
     let (payload, is_void) = (command.payload, command.decodable == Some(false));
     Ok(Some(AppliedCommand { position, time_unix_ms, version, session, payload, is_void }))

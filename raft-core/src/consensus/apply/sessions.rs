@@ -30,21 +30,11 @@ use crate::consensus::apply::sessions::limits::{LIMITS, Limits};
 use crate::consensus::apply::sessions::record::{ClientId, KeptReply, SessionHead};
 use crate::consensus::outcome::SessionRejection;
 use crate::consensus::wire::Malformed;
+use crate::types::entry_kind::SessionStamp;
 
 /// Maximum number of expired sessions removed with one command, so that no transaction has to
 /// remove all of them.
 const SWEPT_PER_COMMAND: usize = 16;
-
-/// Identifies a command within a session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SessionStamp {
-    /// Client that owns the session.
-    pub(crate) client: ClientId,
-    /// Number of the command in the session; 0 opens the session.
-    pub(crate) sequence: u64,
-    /// Lowest sequence number whose reply the client has not yet acknowledged.
-    pub(crate) lowest_unacknowledged: u64,
-}
 
 /// Decision about a command of a session.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use crate::consensus::Engine;
 use crate::consensus::apply::sessions::keys::growth::Usage;
 use crate::node::leading::lead::Lead;
 use crate::node::leading::task::Leading;
-use crate::proposals::key_limits::limits_entry;
+use crate::types::entry_kind::EngineEntry;
 
 /// Time between two looks at a table that is grown or nearly full.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -47,7 +47,7 @@ async fn wanted(engine: &Engine, usage: Usage) -> Option<KeyLimits> {
 }
 
 async fn propose(lead: &Lead, limits: KeyLimits) {
-    let entry = limits_entry(limits);
+    let entry = EngineEntry::KeyLimits(limits).command();
     match lead.forward.propose_in_term(lead.token.term, entry, deadline(TIMEOUT)).await {
         Ok(_) => tracing::info!(keys = limits.keys, "the table of idempotency keys has a new size"),
         Err(error) => tracing::debug!(%error, "the table of idempotency keys was not resized"),

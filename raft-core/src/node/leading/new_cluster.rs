@@ -3,26 +3,17 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::future::join_all;
-use raft_core_wire::command::Command;
 use raft_core_wire::member::NodeId;
-use raft_core_wire::rpc::propose::{RETRY_PAUSE, deadline, wire_command};
-use telegraph_proto::raft as proto;
+use raft_core_wire::rpc::propose::{RETRY_PAUSE, deadline};
 
 use crate::membership::client::MemberClient;
 use crate::node::leading::lead::Lead;
 use crate::node::leading::task::{Leading, PATIENCE};
+use crate::types::entry_kind::EngineEntry;
 
 /// Time for which the first command waits for a member to say that it keeps no tables.
 const MEMBERS_WAIT: Duration = Duration::from_secs(1);
-
-/// Returns the entry that enables strict mode.
-pub(crate) fn strict_mode_entry() -> proto::Command {
-    let client_id = vec![0; 16].into();
-    let session = proto::Session { client_id, enables_strict_mode: true, ..Default::default() };
-    wire_command(Command::new(Bytes::new()), Some(session))
-}
 
 /// Runs until the node stops.
 pub(crate) async fn run(leading: Leading, members: MemberClient) {
@@ -45,7 +36,7 @@ async fn prepare(lead: Lead, members: MemberClient) {
             break;
         }
 
-        let entry = strict_mode_entry();
+        let entry = EngineEntry::StrictMode.command();
         if lead.forward.propose_in_term(lead.token.term, entry, deadline(PATIENCE)).await.is_ok() {
             break;
         }

@@ -15,8 +15,8 @@ use tokio::time::sleep;
 use crate::consensus::lax_tables::LaxTables;
 use crate::membership::client::MemberClient;
 use crate::node::leading::lead::Lead;
-use crate::node::leading::new_cluster::strict_mode_entry;
 use crate::node::leading::task::{Leading, PATIENCE};
+use crate::types::entry_kind::EngineEntry;
 
 /// Time between two rounds of questions. A rollout takes much longer.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -86,7 +86,7 @@ async fn describe_all(
 /// Returns the reason if the rows do not suit strict mode.
 async fn attempt(lead: &Lead, tables: &LaxTables) -> Option<String> {
     tracing::info!("switching the tables to strict mode; writes wait while they are sorted");
-    let entry = strict_mode_entry();
+    let entry = EngineEntry::StrictMode.command();
     let applied = lead.forward.propose_in_term(lead.token.term, entry, deadline(PATIENCE)).await;
     let reply = applied.ok().map(|it| it.reply).filter(|reply| !reply.is_empty())?;
 

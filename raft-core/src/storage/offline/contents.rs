@@ -14,6 +14,7 @@ use telegraph_proto::raft::{BackupHead, Command, Entry};
 use crate::storage::offline::backup::{BackupSummary, lineage_of, summary_of};
 use crate::storage::offline::backup_file::reader::{BackupItem, BackupReader};
 use crate::storage::offline::error::OfflineError;
+use crate::types::entry_kind::EntryKind;
 
 /// Terms from this one on were taken from a clock, in milliseconds since 1970.
 pub const CLOCK_TERM_MIN: u64 = 1_000_000_000_000;
@@ -87,10 +88,10 @@ impl std::fmt::Debug for BackupContents {
     }
 }
 
-/// Returns the application's command. The engine's own entries have the sequence number 0.
+/// Returns the application's command.
 pub(in crate::storage) fn proposal_in(payload: Payload) -> Option<Command> {
     let Payload::Command(command) = payload else { return None };
-    command.session.as_ref().is_none_or(|session| session.sequence > 0).then_some(command)
+    EntryKind::of(&command).is_of_service().then_some(command)
 }
 
 /// The body of the snapshot. It must not be read past its length, which would lose an entry.

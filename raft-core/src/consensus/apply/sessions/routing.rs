@@ -4,9 +4,9 @@ use raft_core_wire::position::Position;
 use raft_core_wire::request;
 use telegraph_proto::raft as proto;
 
-use crate::consensus::apply::sessions::{SessionDecision, SessionStamp, Sessions};
+use crate::consensus::apply::sessions::{SessionDecision, Sessions};
 use crate::consensus::outcome::SessionRejection;
-use crate::types::release::RULES;
+use crate::types::entry_kind::{EntryKind, SessionStamp};
 
 impl Sessions {
     /// Returns whether entries are applied by the rules of 0.1.2.
@@ -18,51 +18,63 @@ impl Sessions {
         self.keys.get_or_insert_default().enable_new_rules();
     }
 
+    pub(crate) fn set_key_limits(&mut self, limits: proto::KeyLimits) {
+        self.keys.get_or_insert_default().set_limits(limits);
+    }
+
     pub(crate) fn add_outage(&mut self, length_ms: u64) {
         self.keys.iter_mut().for_each(|keys| keys.add_outage(length_ms));
     }
 
     /// Compares the request of a repeated key with the first one, if their hashes allow that.
-    pub(crate) fn is_same_request(&self, stamp: SessionStamp, hash: Option<u64>) -> Option<bool> {
-        request::compare_hashes(self.keys.as_ref()?.request_of(&stamp.client)?, hash?)
+    pub(crate) fn is_same_request(&self, kind: EntryKind) -> Option<bool> {
+        let EntryKind::Keyed { stamp, request_hash } = kind else { return None };
+        request::compare_hashes(self.keys.as_ref()?.request_of(&stamp.client)?, request_hash?)
     }
 
-    /// Decides about a command that concerns the table of keys. Returns `None` for all others, and
-    /// always until limits were set. If the command is applied, its reply is the batch's `nth`.
+    /// Decides about an entry that concerns the table of keys. Returns `None` for all others, and
+    /// always until limits were set. If a command is applied, its reply is the batch's `nth`.
     pub(crate) fn admit_key(
         &mut self,
         at: Position,
         time_unix_ms: u64,
-        (stamp, wire): (SessionStamp, &proto::Session),
+        kind: EntryKind,
         nth: usize,
     ) -> Option<SessionDecision> {
-        if wire.enables_rules == RULES {
-            self.enable_new_rules();
-            return Some(SessionDecision::Open(false));
+        let keys = self.keys.as_ref()?;
+        let replay = |stamp: SessionStamp| {
+            keys.find(&stamp.client).map(|(first, reply)| SessionDecision::Replay(first, reply))
+        };
+        match kind {
+            EntryKind::KeyOpening(_) => Some(SessionDecision::Open(false)),
+            // An older client repeats a key without marking it.
+            EntryKind::InSession(stamp) if stamp.sequence == 1 => replay(stamp),
+            EntryKind::Keyed { stamp, request_hash } => {
+                replay(stamp).or_else(|| self.add_key(at, time_unix_ms, stamp, request_hash, nth))
+            }
+            _ => None,
         }
-        if let Some(limits) = wire.key_limits {
-            self.keys.get_or_insert_default().set_limits(limits);
-            return Some(SessionDecision::Open(false));
-        }
-        // An older client repeats a key without marking it.
-        let keys = self.keys.as_ref().filter(|_| stamp.sequence <= 1)?;
-        if stamp.sequence == 0 {
-            return wire.is_key.then_some(SessionDecision::Open(false));
-        }
-        if let Some((first, reply)) = keys.find(&stamp.client) {
-            return Some(SessionDecision::Replay(first, reply));
-        }
-        // The key may have come from such a client, or before limits were set.
+    }
+
+    /// Takes a key that the table lacks. Returns `None` if the key has a session, because it has
+    /// come from an older client, or before limits were set.
+    fn add_key(
+        &mut self,
+        at: Position,
+        time_unix_ms: u64,
+        stamp: SessionStamp,
+        request_hash: Option<u64>,
+        nth: usize,
+    ) -> Option<SessionDecision> {
         let session = self.open.get(&stamp.client);
-        if !wire.is_key || session.is_some_and(|it| !self.expired(&it.head, time_unix_ms)) {
+        if session.is_some_and(|it| !self.expired(&it.head, time_unix_ms)) {
             return None;
         }
+
         self.sweep(time_unix_ms);
-        Some(
-            match self.keys.as_mut()?.add(stamp.client, wire.request_hash, at, time_unix_ms, nth) {
-                true => SessionDecision::Apply,
-                false => SessionDecision::Refuse(SessionRejection::Crowded),
-            },
-        )
+        Some(match self.keys.as_mut()?.add(stamp.client, request_hash, at, time_unix_ms, nth) {
+            true => SessionDecision::Apply,
+            false => SessionDecision::Refuse(SessionRejection::Crowded),
+        })
     }
 }

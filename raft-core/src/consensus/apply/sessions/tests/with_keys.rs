@@ -6,6 +6,7 @@ use telegraph_proto::raft as proto;
 use super::*;
 use crate::consensus::types::Proposal;
 use crate::telemetry::metrics::Metrics;
+use crate::types::entry_kind::EngineEntry;
 
 #[test]
 fn idle_sessions_count_as_room_until_they_are_used_or_replaced() {
@@ -20,15 +21,14 @@ fn idle_sessions_count_as_room_until_they_are_used_or_replaced() {
 
 #[test]
 fn a_program_without_the_table_of_keys_reads_neither_entry_nor_records_nor_snapshot() {
-    let key_limits = Some(proto::KeyLimits { keys: 5, keep_seconds: 1 });
-    let wire = proto::Session { key_limits, ..Default::default() };
-    let command = proto::Command { version: 1, session: Some(wire.clone()), ..Default::default() };
+    let limits = proto::KeyLimits { keys: 5, keep_seconds: 1 };
+    let command = EngineEntry::KeyLimits(limits).command();
     let proposal = Proposal::new(&command);
     assert_eq!(proposal.command().unwrap(), command);
     assert_eq!(proto::Command::decode(proposal.0).unwrap().version, u32::MAX);
 
     let mut table = Table::new();
-    table.sessions.admit_key(at(1), 1, (stamp(0, 0, 0), &wire), 0);
+    table.sessions.set_key_limits(limits);
     table.open(1, 1);
     table.check();
     assert!(table.records.iter().any(|(key, value)| record::parse(key, value).is_err()));
