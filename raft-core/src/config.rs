@@ -14,6 +14,7 @@ use tokio::sync::watch;
 
 use crate::types::assembly::Assembly;
 use crate::types::formation_veto::FormationVeto;
+use crate::types::level::{Level, Readable};
 
 /// Upper bound for `max_entry_bytes` and `max_append_bytes`, in bytes (8 MiB). An entry is one
 /// command, and many entries share one append request and one write group.
@@ -246,6 +247,8 @@ pub struct InternalSettings {
     pub is_temporary: bool,
     /// Leaves out the switch to the present rules for keys, as the logs from before 0.1.2 do.
     pub keep_old_rules: bool,
+    /// Takes the place of this release's level, so that a test can mix builds.
+    pub level: Option<Level>,
     /// Begins at term 1 instead of the time, which makes positions short and repeatable.
     pub(crate) terms_from_one: bool,
     /// Makes the state machine take so long for each entry.
@@ -315,6 +318,12 @@ pub struct ConfigError {
 }
 
 impl Config {
+    /// Returns the limits of what this node applies.
+    pub(crate) fn readable(&self) -> Readable {
+        let level = self.internal.level.unwrap_or(Level::PRESENT);
+        Readable { version: self.readable_version, level }
+    }
+
     /// Returns the description of this node for the member list.
     pub(crate) fn own_member(&self) -> Member {
         match &self.assembly {

@@ -116,6 +116,7 @@ use crate::identity::inherited;
 use crate::identity::retired::Retirement;
 use crate::identity::text_file::DataFiles;
 use crate::membership::client::MemberClient;
+use crate::membership::registry::MemberRegistry;
 use crate::runtime::tasks::blocking;
 use crate::storage::replies::ReplyStoreParts;
 use crate::storage::snapshot::directory::SnapshotDir;
@@ -182,6 +183,7 @@ pub(crate) struct Engine {
     quiet_term: Arc<AtomicU64>,
     guards: Arc<Guards>,
     observer: Observer,
+    registry: Arc<MemberRegistry>,
     change_lock: ChangeLock,
     /// Entries that set the membership; see [`EngineView::membership_ids`].
     members_stamp: Arc<watch::Sender<[Option<LogId>; 3]>>,
@@ -216,7 +218,7 @@ impl Engine {
 
     #[expect(clippy::too_many_lines, reason = "older than this check")]
     async fn recover_and_start(config: &Config, parts: EngineParts) -> Result<Engine, StartError> {
-        let readable = config.readable_version;
+        let readable = config.readable();
         let replay = Replay::prepare(&parts.machine, parts.replies, parts.accepted).await?;
         let EngineParts { ref snapshots, ref machine, ref log, ref members, ref observer, .. } =
             parts;
@@ -271,6 +273,7 @@ impl Engine {
         let heard = LeaderContact::new(config.election_timeout_max);
         let shared = (Arc::clone(&parts.clock), heard.clone());
         let guards = Arc::clone(&parts.guards);
+        let registry = Arc::clone(&parts.members.registry);
         let outbound =
             OutboundCalls::new(parts.members, sent, shared, config, guards, observer.clone());
         let settings = Arc::new(settings::settings(config)?);
@@ -312,6 +315,7 @@ impl Engine {
             members_stamp: Arc::new(watch::Sender::new(view.membership_ids())),
             view,
             summary: Arc::default(),
+            registry,
             change_lock: ChangeLock::default(),
             last_transfer: Arc::default(),
             kept_term: Arc::default(),

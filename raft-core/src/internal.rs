@@ -7,6 +7,7 @@ pub use crate::node::program::checksum as program_checksum;
 pub use crate::runtime::applying::outside_apply;
 pub use crate::typed::protocol::types_of;
 pub use crate::typed::queries::answer_with;
+pub use crate::types::level::Level;
 pub use crate::types::obstacle::{MIGRATION_TASK, Obstacle};
 pub use crate::types::typed_support::{ConcurrentQueries, TypedSupport};
 

@@ -24,6 +24,7 @@ pub(crate) mod health;
 pub(crate) mod key_limits;
 mod leadership;
 pub(crate) mod leading;
+mod levels;
 mod log_time;
 mod lost_entries;
 mod membership;

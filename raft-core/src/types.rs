@@ -5,6 +5,7 @@
 //!
 //! - `membership.rs`, `name.rs`: members, and changes to them.
 //! - `entry_kind.rs`: the kinds of entries in the log, among them the engine's own.
+//! - `level.rs`: which of them a build can apply.
 //! - `waiting.rs`: why a node does not belong to a cluster yet.
 //! - `rejection.rs`: why one node refuses another.
 //! - `status.rs`, `readiness.rs`: a node as it sees itself.
@@ -23,6 +24,7 @@ pub(crate) mod checked_types;
 pub(crate) mod entry_kind;
 pub(crate) mod formation_veto;
 pub(crate) mod key_limits;
+pub(crate) mod level;
 pub(crate) mod log_time;
 pub(crate) mod membership;
 pub(crate) mod name;

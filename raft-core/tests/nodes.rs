@@ -39,6 +39,7 @@ mod cluster {
     mod inline;
     mod key_growth;
     mod keys;
+    mod levels;
     mod limits;
     mod logged;
     mod low_disk;

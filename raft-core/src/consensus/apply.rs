@@ -43,7 +43,7 @@ use tokio::time::Instant;
 use crate::config::SNAPSHOT_ENTRIES;
 use crate::consensus::apply::batch::{BatchError, DecidedBatch, NewerVersion};
 use crate::consensus::apply::batch_size::{BATCH_ENTRIES, BatchSize};
-use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
+use crate::consensus::apply::engine_records::{EngineRecords, EngineState, read_version_and_level};
 use crate::consensus::apply::history::{Sums, add_commands, add_portable, add_replies, add_states};
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::progress::Progress;
@@ -69,6 +69,7 @@ use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::SnapshotFile;
 use crate::storage::snapshot::offer::SnapshotOffers;
 use crate::telemetry::observer::Observer;
+use crate::types::level::Readable;
 
 /// openraft node with this crate's state machine.
 pub(crate) type Raft = openraft::Raft<TypeConfig, Applier>;
@@ -90,8 +91,7 @@ pub(crate) struct Applier {
     batch_size: BatchSize,
     /// `None` unless it can make a snapshot due.
     replay_cost: Option<ReplayCost>,
-    /// Highest command version that the state machine reads.
-    readable: u32,
+    readable: Readable,
     /// Share of time spent on writing a snapshot, in percent.
     snapshot_share_percent: u8,
     progress: Arc<Progress>,
@@ -135,7 +135,7 @@ impl Applier {
             engine_state,
             batch_size: BatchSize::new(),
             replay_cost: None,
-            readable: u32::MAX,
+            readable: Readable::upto(u32::MAX),
             snapshot_share_percent: 100,
             progress,
             fatal_error,
@@ -145,8 +145,8 @@ impl Applier {
         }
     }
 
-    /// Sets the highest command version that can be applied. The applier stops at later ones.
-    pub(crate) fn reading(self, readable: u32) -> Applier {
+    /// Sets the highest version and level that can be applied. The applier stops at later ones.
+    pub(crate) fn reading(self, readable: Readable) -> Applier {
         Applier { readable, ..self }
     }
 
@@ -350,7 +350,8 @@ impl Applier {
 
         // A snapshot of a new version ends the rollback, for which the operator needs some time.
         let newest = self.offers.newest();
-        let is_rollback_open = self.progress.is_rollback_open(self.readable, newest.as_ref());
+        let is_rollback_open =
+            self.progress.is_rollback_open(self.readable.version, newest.as_ref());
         if !is_rollback_open || cost.entries() >= SNAPSHOT_ENTRIES {
             self.progress.volume.snapshot_due.notify_one();
         }
@@ -508,12 +509,14 @@ pub(crate) async fn restore(
 /// Reads the records of the engine from a snapshot.
 pub(crate) fn records_of(file: &SnapshotFile) -> Result<EngineRecords, Malformed> {
     let snapshot = openraft_snapshot(file.clone())?;
+    let (version, level) = read_version_and_level(file.meta.command_version, file.meta.level);
     Ok(EngineRecords {
         applied: snapshot.meta.last_log_id,
         membership: snapshot.meta.last_membership,
         removed: file.meta.membership.as_ref().map(read_tombstones).unwrap_or_default(),
         time_unix_ms: file.meta.time_unix_ms,
-        version: file.meta.command_version,
+        version,
+        level,
         history: file.meta.history_sum,
         term_gaps: TermGaps::read(file.meta.term_gaps.clone()),
     })

@@ -19,6 +19,7 @@ use crate::consensus::replication::append_stream::{read_reply, wire_request};
 use crate::consensus::types::LogEntry;
 use crate::consensus::wire::{decode_entry, encode_entry};
 use crate::storage::snapshot::file::SnapshotFile;
+use crate::types::level::Readable;
 
 type Stored = BTreeMap<Vec<u8>, Vec<u8>>;
 
@@ -70,7 +71,7 @@ pub fn records(mut stored: Stored, entries: &[Bytes]) -> bool {
         let mut decided = DecidedBatch::default();
         for entry in batch.iter().filter_map(|encoded| decode_entry(encoded.clone()).ok()) {
             let is_next = state.records.applied.is_none_or(|id| id.index < entry.id.index);
-            if is_next && decided.add(entry, &mut state, u32::MAX).is_err() {
+            if is_next && decided.add(entry, &mut state, Readable::upto(u32::MAX)).is_err() {
                 return false;
             }
         }

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::consensus::refusal::FormError;
 use crate::consensus::types::{LogId, MemberInfo, node_of};
 use crate::consensus::{Engine, wire};
+use crate::types::level::Level;
 use crate::types::membership::{ChangeError, MemberRecord, Members, MembershipChange};
 
 impl Engine {
@@ -98,6 +99,28 @@ impl Engine {
     /// Returns the highest command version that was applied on this node.
     pub(crate) fn version_in_use(&self) -> u32 {
         self.progress.version()
+    }
+
+    /// Returns the highest level that has begun in the entries that this node has applied.
+    pub(crate) fn level_in_use(&self) -> Level {
+        self.progress.level()
+    }
+
+    /// Returns the members, learners too, that keep entries of a level out of the log. If there are
+    /// none, all can apply them. The answer comes from the membership, so it is the same while a
+    /// member is down, and after any restart.
+    pub(crate) fn unable_to_apply(&self, level: Level) -> Vec<NodeId> {
+        // Whoever lacks a level that has begun is refused, and holds nothing back.
+        if level <= self.level_in_use() {
+            return Vec::new();
+        }
+
+        let is_unable = |record: &MemberRecord| {
+            // A member tells of its rollback before the leader has corrected its record.
+            let reported = self.registry.reported_level(record.member.id);
+            record.level < level || reported.is_some_and(|reported| reported < level)
+        };
+        self.all_members().0.into_iter().filter(is_unable).map(|it| it.member.id).collect()
     }
 
     /// Completes a membership change of which only the first step was done. Returns false if there

@@ -296,6 +296,7 @@ mod tests {
         let voters = vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
         let members = BTreeMap::from([1, 2, 3, 4].map(|id| node_of(&(&member(id)).into())));
         let command = proto::Command {
+            engine_entry: None,
             serving_since_unix_ms: 0,
             version: 3,
             time_unix_ms: 5,

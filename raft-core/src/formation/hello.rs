@@ -130,7 +130,9 @@ impl HelloClient {
             true => self.members.registry.caller_to(id),
             false => self.caller(id),
         });
-        let request = proto::JoinRequest { caller, member: Some(self.formation_state.own.wire()) };
+        let level = self.members.registry.own().level.0;
+        let member = Some(proto::Member { level, ..self.formation_state.own.wire() });
+        let request = proto::JoinRequest { caller, member };
         let mut client = self.client(at);
         let timeout = self.members.channels.scaled(JOIN_TIMEOUT);
         let answer = self.members.within(Rpc::Join, timeout, client.join(request)).await;

@@ -3,6 +3,7 @@
 use raft_core_wire::member::Member;
 use telegraph_proto::raft as proto;
 
+use crate::types::level::Level;
 use crate::types::membership::MemberRecord;
 use crate::types::name::{InvalidPeer, check_address, check_name};
 
@@ -42,6 +43,8 @@ impl Peer {
             incarnation: Some(self.incarnation),
             signing_key: None,
             readable_version: self.readable_version,
+            // All founders must write the same first entry, also those of 0.2.0.
+            level: Level::FIRST,
         }
     }
 

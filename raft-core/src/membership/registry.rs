@@ -36,6 +36,7 @@ use crate::membership::registry::known::{KnownMembers, StoredIdentity};
 use crate::membership::registry::starts::{starts_of, stated_identity};
 use crate::runtime::planted::PlantedBug;
 use crate::telemetry::events::MemberNames;
+use crate::types::level::Level;
 use crate::types::membership::MemberRecord;
 
 /// Version of the member protocol that this crate implements.
@@ -162,9 +163,15 @@ impl MemberRegistry {
     }
 
     /// Returns `true` if the membership has an outdated record of the member, as far as this node
-    /// knows.
+    /// knows. Its level counts only if the membership has any, because 0.2.0 records none.
     pub(crate) fn is_listed_wrongly(&self, id: NodeId) -> bool {
-        self.corrections().iter().any(|record| record.member.id == id)
+        let Some(right) = self.corrections().into_iter().find(|it| it.member.id == id) else {
+            return false;
+        };
+        let members = self.known_members();
+        let has_levels = members.listed.values().any(|record| record.level > Level::FIRST);
+        has_levels
+            || members.listed.get(&id) != Some(&MemberRecord { level: Level::FIRST, ..right })
     }
 
     /// Record of the node in the membership.
@@ -280,6 +287,7 @@ impl MemberRegistry {
                 // The signing key is created once, together with the incarnation.
                 right.signing_key = listed.signing_key.or(said.signing_key);
                 right.readable_version = said.readable_version;
+                right.level = said.level;
                 right.member = said.member.clone();
             }
             (id, right)
@@ -294,6 +302,12 @@ impl MemberRegistry {
     pub(crate) fn reported_version(&self, id: NodeId) -> Option<u32> {
         let own = (id == self.identity.node_id).then_some(self.own.readable_version);
         own.or_else(|| Some(self.known_members().self_reported.get(&id)?.readable_version))
+    }
+
+    /// Returns the level that a member has told this process it has.
+    pub(crate) fn reported_level(&self, id: NodeId) -> Option<Level> {
+        let own = (id == self.identity.node_id).then_some(self.own.level);
+        own.or_else(|| Some(self.known_members().self_reported.get(&id)?.level))
     }
 
     /// Returns `true` if the caller is already recorded, so that admitting it does not block.

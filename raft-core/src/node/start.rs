@@ -180,6 +180,7 @@ impl Starting {
             incarnation: Some(identity.incarnation),
             signing_key: storage.signing_key.public(),
             readable_version: config.readable_version,
+            level: config.readable().level,
         };
         let kept = StoredIdentity {
             identity,

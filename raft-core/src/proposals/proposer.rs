@@ -388,8 +388,14 @@ impl Proposer {
         if self.low_disk.refuses() && !self.relieves_disk(command, kind) {
             return Err(ProposeError::LowDisk);
         }
+
         let version = command.version;
-        let claimed = self.engine.claim(version);
+        let claimed = match self.engine.unable_to_apply(kind.level()) {
+            unable if !unable.is_empty() => Err(unable),
+            // The version of the engine's entries says nothing about the service.
+            _ if kind.is_of_engine() => Ok(()),
+            _ => self.engine.claim(version),
+        };
         claimed.map_err(|by| ProposeError::VersionNotReadable { version, by })?;
         Ok(permit)
     }

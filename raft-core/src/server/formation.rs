@@ -3,6 +3,8 @@
 use std::sync::atomic::Ordering;
 
 use telegraph_proto::raft as proto;
+use telegraph_proto::raft::join_refused::Reason;
+use telegraph_proto::raft::join_reply::Result as Reply;
 use tonic::Status;
 
 use crate::error::CallerRejected;
@@ -16,6 +18,7 @@ use crate::server::{FormationService, Service};
 use crate::telemetry::metrics::Rpc;
 use crate::transport::format::{FORMAT, check_reader};
 use crate::transport::socket::Remote;
+use crate::types::level::Level;
 use crate::types::name::InvalidPeer;
 use crate::types::release::{RELEASE, RULES};
 
@@ -154,10 +157,23 @@ impl Service {
             ));
         };
         let invalid = |why: InvalidPeer| Status::invalid_argument(why.to_string());
+        let level = Level(said.as_ref().map_or(0, |said| said.level));
         let peer = applicant(said, &admitted).map_err(invalid)?;
         if !registry.belongs() {
             return Err(Status::failed_precondition("this node belongs to no cluster yet"));
         }
+
+        let needed = self.engine.level_in_use();
+        if level < needed {
+            let detail = format!(
+                "upgrade raft-core on the joining node: the log has entries of level {needed}, and \
+                 that node applies those up to level {level}"
+            );
+            let reason = Reason::Version.into();
+            let refused = proto::JoinRefused { reason, detail, is_replaced: false };
+            return Ok(proto::JoinReply { result: Some(Reply::Refused(refused)) });
+        }
+
         let cluster_id = registry.identity().cluster_id;
         Ok(controller.answer(&peer, cluster_id, || self.leader_hint()).await)
     }

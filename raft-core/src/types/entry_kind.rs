@@ -7,7 +7,9 @@ use bytes::Bytes;
 use raft_core_wire::command::Command;
 use raft_core_wire::rpc::propose::wire_command;
 use telegraph_proto::raft as proto;
+use telegraph_proto::raft::command::EngineEntry as WireEntry;
 
+use crate::types::level::Level;
 use crate::types::release::RULES;
 
 /// Session id in the engine's own entries. No session is opened under it.
@@ -43,6 +45,8 @@ pub(crate) enum EngineEntry {
     StrictMode,
     /// Switches to the rules of 0.1.2 for idempotency keys.
     NewRules,
+    /// Lets entries of this level follow.
+    BeginLevel(Level),
 }
 
 /// Identifies a command within a session.
@@ -58,6 +62,11 @@ pub(crate) struct SessionStamp {
 
 impl EntryKind {
     pub(crate) fn of(command: &proto::Command) -> EntryKind {
+        if let Some(WireEntry::BeginsLevel(level)) = command.engine_entry {
+            return EntryKind::Engine(EngineEntry::BeginLevel(Level(level)));
+        }
+
+        // The entries of the first level are flags of the session.
         let Some(session) = &command.session else { return EntryKind::Plain };
         // Each field is named, so that a new one cannot become open to clients unnoticed.
         let proto::Session {
@@ -103,6 +112,14 @@ impl EntryKind {
         matches!(self, EntryKind::Engine(_))
     }
 
+    /// Returns the level that a member needs to apply the entry.
+    pub(crate) fn level(self) -> Level {
+        match self {
+            EntryKind::Engine(EngineEntry::BeginLevel(level)) => level,
+            _ => Level::FIRST,
+        }
+    }
+
     /// Returns the place of the entry in its session, if it has one.
     pub(crate) fn stamp(self) -> Option<SessionStamp> {
         match self {
@@ -120,13 +137,19 @@ impl EngineEntry {
     pub(crate) fn command(self) -> proto::Command {
         let client_id = Bytes::from_static(&ENGINE_ID);
         let mut session = proto::Session { client_id, ..proto::Session::default() };
+        let mut command = wire_command(Command::new(Bytes::new()), None);
         match self {
             EngineEntry::KeyLimits(limits) => session.key_limits = Some(limits),
             EngineEntry::AcceptClock => session.accepts_clock = true,
             EngineEntry::StrictMode => session.enables_strict_mode = true,
             EngineEntry::NewRules => session.enables_rules = RULES,
+            EngineEntry::BeginLevel(level) => {
+                command.engine_entry = Some(WireEntry::BeginsLevel(level.0));
+                // A leader of 0.2.0 refuses this version. It would overlook the field above.
+                command.version = u32::MAX;
+            }
         }
-        wire_command(Command::new(Bytes::new()), Some(session))
+        proto::Command { session: Some(session), ..command }
     }
 }
 
@@ -149,6 +172,7 @@ mod tests {
             (EngineEntry::AcceptClock, "3001"),
             (EngineEntry::StrictMode, "3801"),
             (EngineEntry::NewRules, "4002"),
+            (EngineEntry::BeginLevel(Level(1)), ""),
         ] {
             let command = entry.command();
             assert_eq!(EntryKind::of(&command), EntryKind::Engine(entry));

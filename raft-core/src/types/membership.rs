@@ -10,6 +10,8 @@ use raft_core_wire::stop_reason::StopReason;
 use telegraph_proto::raft as proto;
 use thiserror::Error;
 
+use crate::types::level::Level;
+
 /// Membership record of one member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -22,6 +24,8 @@ pub struct MemberRecord {
     pub signing_key: Option<[u8; 32]>,
     /// Newest command version that the member can read; 0 until it has reported one.
     pub readable_version: u32,
+    /// Highest level of entries that the member can apply; the first until it has reported one.
+    pub(crate) level: Level,
 }
 
 impl From<&Member> for MemberRecord {
@@ -41,6 +45,7 @@ impl From<&MemberRecord> for proto::Member {
             signing_key: bytes(record.signing_key.as_ref().map(|key| key.as_slice())),
             service_address: record.member.service_address.clone(),
             readable_version: record.readable_version,
+            level: record.level.0,
         }
     }
 }
@@ -59,6 +64,7 @@ impl From<proto::Member> for MemberRecord {
             incarnation: wire.incarnation.as_ref().try_into().ok(),
             signing_key: wire.signing_key.as_ref().try_into().ok(),
             readable_version: wire.readable_version,
+            level: Level(wire.level),
         }
     }
 }

@@ -11,6 +11,7 @@ use futures_util::stream;
 use hyper_util::rt::TokioIo;
 use prost::Message as _;
 use raft_core::error::StopReason;
+use raft_core::internal::Level;
 use raft_core::membership::{MemberRecord, NodeId, cluster_id};
 use raft_core::{Status as NodeStatus, Tls};
 use raft_core_wire::rpc::tls::CallerTls;
@@ -110,6 +111,7 @@ impl World {
             signing_key: signing_key.unwrap().to_vec().into(),
             service_address: member.service_address.clone(),
             readable_version: *readable_version,
+            level: Level::PRESENT.0,
         })
     }
 

@@ -10,10 +10,9 @@
 //! | `history` | prints the stored hashes of the migrations, which 0.1.4 lacks |
 //! | `flood` | proposes more idempotency keys than the default table holds |
 //! | `keys` | prints whether that table has grown, and whether its size counts as an operator's |
+//! | `level` | lets the level of this release begin, which 0.2.0 lacks |
 //! | `snapshot` | takes a snapshot |
 //! | `die` | ends the process without closing anything |
-//!
-//! `build-release.sh` also builds this file against 0.1.4, so it uses only what that offers.
 
 #![allow(clippy::print_stdout, reason = "the test reads the answers there")]
 
@@ -23,6 +22,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail};
 use futures_util::stream::{self, TryStreamExt as _};
 use raft_core::command::KeyedRequest;
+use raft_core::internal::Level;
 use raft_core::{Context, Node};
 use raft_core_sqlite::{Error, Input, SqliteMachine, SqliteNode, Store};
 use rusqlite::types::Value as SqlValue;
@@ -144,6 +144,7 @@ async fn play<const BUILD: usize>(
             "history" => json!(shop.read(TIMEOUT, |db| rows(db, HISTORY)).await?.value),
             "flood" => Box::pin(flood(&shop)).await?,
             "keys" => keys(shop.node())?,
+            "level" => begin_level(shop.node()).await?,
             "snapshot" => json!(shop.node().take_snapshot().await?.to_string()),
             "die" => std::process::exit(0),
             _ => write(&shop, step).await?,
@@ -186,6 +187,16 @@ async fn flood<const BUILD: usize>(shop: &SqliteNode<Shop<BUILD>>) -> anyhow::Re
     let numbers = stream::iter((1..=DEFAULT_KEYS + 1000).map(Ok::<_, Error>));
     numbers.try_for_each_concurrent(512, propose).await?;
     Ok(json!("flooded"))
+}
+
+async fn begin_level(node: &Node) -> anyhow::Result<Value> {
+    let began = Instant::now();
+    // A leader needs a moment to record its own level.
+    while !node.internal().unable_to_apply(Level::PRESENT).is_empty() && began.elapsed() < TIMEOUT {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    node.internal().begin_level(Level::PRESENT, TIMEOUT).await?;
+    Ok(json!("begun"))
 }
 
 fn keys(node: &Node) -> anyhow::Result<Value> {

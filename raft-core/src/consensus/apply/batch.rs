@@ -22,29 +22,50 @@ use crate::consensus::wire::Malformed;
 use crate::state_machine::Entry;
 use crate::storage::replies::record::ReplyRecord;
 use crate::types::entry_kind::{EngineEntry, EntryKind, SessionStamp};
+use crate::types::level::{Level, Readable};
 
-/// Error for a committed command that this node cannot read, or for a state to which such commands
-/// were applied. All voters could read them when they were proposed, so this node runs an older
+/// Error for a committed entry that this node cannot apply, or for a state to which such entries
+/// were applied. All voters could apply them when they were proposed, so this node runs an older
 /// program than any of them did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error(
-    "the {what} at {position} has version {version}, and this node reads versions up to \
-     {readable}: start it with a newer program"
-)]
-pub(crate) struct NewerVersion {
-    what: &'static str,
-    position: Position,
-    version: u32,
-    readable: u32,
+pub(crate) enum NewerVersion {
+    #[error(
+        "the {what} at {position} has version {version}, and this node reads versions up to \
+         {readable}: start it with a newer program"
+    )]
+    OfService { what: &'static str, position: Position, version: u32, readable: u32 },
+    #[error(
+        "the {what} at {position} has level {level}, and this release of raft-core applies levels \
+         up to {readable}: start it with a newer program"
+    )]
+    OfEngine { what: &'static str, position: Position, level: Level, readable: Level },
 }
 
 impl NewerVersion {
-    /// Fails if the highest command version in a state is above `readable`.
-    pub(crate) fn check_state(records: &EngineRecords, readable: u32) -> Result<(), NewerVersion> {
-        let EngineRecords { applied, version, .. } = *records;
+    /// Fails if the highest command version or the level of a state is beyond `readable`.
+    pub(crate) fn check_state(
+        records: &EngineRecords,
+        readable: Readable,
+    ) -> Result<(), NewerVersion> {
+        let EngineRecords { applied, version, level, .. } = *records;
         let position = applied.map(position).unwrap_or_default();
-        let newer = NewerVersion { what: "state", position, version, readable };
-        if version > readable { Err(newer) } else { Ok(()) }
+        NewerVersion::check("state", position, Readable { version, level }, readable)
+    }
+
+    fn check(
+        what: &'static str,
+        position: Position,
+        Readable { version, level }: Readable,
+        readable: Readable,
+    ) -> Result<(), NewerVersion> {
+        if level > readable.level {
+            return Err(NewerVersion::OfEngine { what, position, level, readable: readable.level });
+        }
+        if version > readable.version {
+            let readable = readable.version;
+            return Err(NewerVersion::OfService { what, position, version, readable });
+        }
+        Ok(())
     }
 }
 
@@ -72,8 +93,8 @@ pub(crate) struct DecidedBatch {
     skipped_at: Vec<Position>,
     /// Skipped commands whose replies the sessions do not have.
     pub(crate) repeats: Vec<Repeat>,
-    /// Whether the batch has added to the term gaps.
-    has_term_gap: bool,
+    /// Whether the batch has added to the term gaps, or has raised the version or the level.
+    has_rare_change: bool,
     answers: Vec<EntryReply>,
     /// Repeated keys whose requests could be compared, by their place in `answers`.
     compared: BTreeMap<usize, ComparedRequest>,
@@ -92,13 +113,13 @@ enum EntryReply {
 }
 
 impl DecidedBatch {
-    /// Decides the outcome of the next entry and updates `engine_state`. Fails on a command of a
-    /// version above `readable`; then no entry of the batch may be applied.
+    /// Decides the outcome of the next entry and updates `engine_state`. Fails on an entry that is
+    /// beyond `readable`; then no entry of the batch may be applied.
     pub(crate) fn add(
         &mut self,
         entry: LogEntry,
         engine_state: &mut EngineState,
-        readable: u32,
+        readable: Readable,
     ) -> Result<(), BatchError> {
         assert!(
             engine_state.records.applied.is_none_or(|applied| entry.id.index > applied.index),
@@ -106,7 +127,7 @@ impl DecidedBatch {
         );
         let at = position(entry.id);
         if let Some(last) = engine_state.records.applied.replace(entry.id) {
-            self.has_term_gap |= engine_state.records.term_gaps.note(position(last), at);
+            self.has_rare_change |= engine_state.records.term_gaps.note(position(last), at);
         }
         let answer = match entry.payload {
             Payload::Blank => EntryReply::Now(ProposalOutcome::default()),
@@ -116,12 +137,10 @@ impl DecidedBatch {
             }
             Payload::Normal(proposal) => {
                 let command = proposal.command().map_err(|why| BatchError::Damaged(at, why))?;
-                let version = command.version;
-                if version > readable {
-                    let what = "command";
-                    return Err(NewerVersion { what, position: at, version, readable }.into());
-                }
                 let kind = EntryKind::of(&command);
+                let needed = Readable { version: command.version, level: kind.level() };
+                NewerVersion::check("command", at, needed, readable)?;
+
                 let answer = self.command(at, kind, command, engine_state);
                 if kind.is_of_service() && !matches!(answer, EntryReply::Reply(_)) {
                     self.skipped.push(at.index);
@@ -140,7 +159,7 @@ impl DecidedBatch {
         records: &EngineRecords,
         membership: Option<LogId>,
     ) -> Vec<RecordChange> {
-        if self.has_term_gap { records.to_records() } else { records.records_since(membership) }
+        if self.has_rare_change { records.to_records() } else { records.records_since(membership) }
     }
 
     /// Returns the indexes of the commands that a typed machine has refused as a whole, although
@@ -198,7 +217,9 @@ impl DecidedBatch {
         engine_state: &mut EngineState,
     ) -> EntryReply {
         let EngineState { records, sessions, .. } = engine_state;
+        self.has_rare_change |= command.version > records.version || kind.level() > records.level;
         records.version = records.version.max(command.version);
+
         let before_ms = records.time_unix_ms;
         let time_unix_ms = records.advance_time(command.time_unix_ms);
         if before_ms > 0 {
@@ -228,6 +249,9 @@ impl DecidedBatch {
             }
             EntryKind::Engine(EngineEntry::KeyLimits(limits)) => sessions.set_key_limits(limits),
             EntryKind::Engine(EngineEntry::NewRules) => sessions.enable_new_rules(),
+            EntryKind::Engine(EngineEntry::BeginLevel(level)) => {
+                records.level = records.level.max(level);
+            }
         }
         EntryReply::Now(ProposalOutcome::default())
     }

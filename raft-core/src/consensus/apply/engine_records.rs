@@ -14,6 +14,7 @@ use crate::consensus::wire::{
     Malformed, read_log_id_option, read_stored, read_tombstones, wire_log_id, wire_stored,
 };
 use crate::runtime::planted::PlantedBug;
+use crate::types::level::Level;
 
 /// Key of the last applied entry, an encoded `Position`. Absent before the first entry.
 const POSITION: &[u8] = b"position";
@@ -24,6 +25,9 @@ const TIME: &[u8] = b"time";
 
 /// Key of the highest applied command version, 4 bytes, big-endian. Absent for versions up to 1.
 const VERSION: &[u8] = b"version";
+
+/// Key of the level that has begun, an encoded `LevelInUse`. Absent at the first level.
+const LEVEL: &[u8] = b"level";
 
 /// Key of the sum of all commands (`history.rs`): the index of the last covered entry, then the
 /// sum, each 8 bytes, big-endian. The record is ignored if that entry is not the last applied one,
@@ -53,6 +57,8 @@ pub(crate) struct EngineRecords {
     /// Highest applied command version, which every voter must be able to read. 0 before the first
     /// command, and if only programs that do not store the version have applied any.
     pub(crate) version: u32,
+    /// Highest level that has begun, which every member needs.
+    pub(crate) level: Level,
     /// Sum of all commands given to the state machine (`history.rs`), or `None` if it is unknown.
     pub(crate) history: Option<u64>,
     pub(crate) term_gaps: TermGaps,
@@ -113,13 +119,17 @@ impl EngineRecords {
             .map_err(|_| Malformed("the sum of commands is not 16 bytes".into()))?;
         let covers = |both: &u128| applied.is_some_and(|id| u128::from(id.index) == both >> 64);
         let term_gaps = value(TERM_GAPS).map(|bytes| proto::TermGaps::decode(bytes.as_slice()));
+        let level = value(LEVEL).map(|bytes| proto::LevelInUse::decode(bytes.as_slice()));
+        let (version, level) =
+            read_version_and_level(u32::from_be_bytes(version), level.transpose()?);
         Ok(EngineRecords {
             term_gaps: TermGaps::read(term_gaps.transpose()?),
             applied,
             membership: read_stored(membership)?,
             removed,
             time_unix_ms: u64::from_be_bytes(time),
-            version: u32::from_be_bytes(version),
+            version,
+            level,
             // The sum is the lower half.
             history: history.filter(covers).map(|both| both as u64),
         })
@@ -131,8 +141,24 @@ impl EngineRecords {
         let mut records = vec![(MEMBERSHIP.to_vec(), Some(membership))];
         let term_gaps = self.term_gaps.to_wire().map(|gaps| gaps.encode_to_vec());
         records.extend(term_gaps.map(|bytes| (TERM_GAPS.to_vec(), Some(bytes))));
+
+        let (version, level) = self.stored_version_and_level();
+        if version > 1 {
+            records.push((VERSION.to_vec(), Some(version.to_be_bytes().to_vec())));
+        }
+        records.extend(level.map(|level| (LEVEL.to_vec(), Some(level.encode_to_vec()))));
+
         records.extend(self.passing_records());
         records
+    }
+
+    /// Returns the highest command version and the level, as records and snapshots have them.
+    pub(crate) fn stored_version_and_level(&self) -> (u32, Option<proto::LevelInUse>) {
+        if self.level == Level::FIRST {
+            return (self.version, None);
+        }
+        // 0.2.0 knows no levels, but it refuses a state of this version.
+        (u32::MAX, Some(proto::LevelInUse { level: self.level.0, command_version: self.version }))
     }
 
     /// Encodes the records that have changed since the membership was set by the entry
@@ -148,9 +174,6 @@ impl EngineRecords {
     /// Encodes the records that change with every command.
     fn passing_records(&self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
         let mut records = vec![(TIME.to_vec(), Some(self.time_unix_ms.to_be_bytes().to_vec()))];
-        if self.version > 1 {
-            records.push((VERSION.to_vec(), Some(self.version.to_be_bytes().to_vec())));
-        }
         if let Some(applied) = self.applied {
             records.extend(self.history.map(|sum| {
                 let bytes = [applied.index.to_be_bytes(), sum.to_be_bytes()].concat();
@@ -187,6 +210,14 @@ impl EngineRecords {
     }
 }
 
+/// The inverse of [`EngineRecords::stored_version_and_level`].
+pub(crate) fn read_version_and_level(
+    version: u32,
+    level: Option<proto::LevelInUse>,
+) -> (u32, Level) {
+    level.map_or((version, Level::FIRST), |it| (it.command_version, Level(it.level)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -207,6 +238,7 @@ mod tests {
             removed: BTreeSet::from([4, 300]),
             time_unix_ms: 12,
             version: 3,
+            level: Level(2),
             history: Some(7),
         };
         let kept = crate::consensus::tests::kept(&engine_records.to_records());
@@ -215,7 +247,7 @@ mod tests {
 
     #[test]
     fn garbled_records_are_an_error() {
-        for key in [POSITION, MEMBERSHIP, TIME, VERSION, HISTORY] {
+        for key in [POSITION, MEMBERSHIP, TIME, VERSION, LEVEL, HISTORY] {
             assert!(EngineRecords::read(&[(key.to_vec(), vec![0xff; 5])]).is_err());
         }
     }

@@ -25,6 +25,7 @@ use crate::consensus::types::{LogId, position};
 use crate::storage::replies::{ReplyPage, ReplyStore};
 use crate::storage::snapshot::file::SnapshotFile;
 use crate::telemetry::observer::Observer;
+use crate::types::level::Level;
 
 /// Progress of the applier, shared with other tasks.
 #[derive(Debug)]
@@ -56,6 +57,8 @@ pub(crate) struct Progress {
     term_gaps: watch::Sender<TermGaps>,
     /// Highest applied command version.
     version: AtomicU32,
+    /// Highest level that has begun.
+    level: AtomicU32,
     /// Index up to which a replay may not lead to this state (`replication/seed.rs`).
     distrusted: AtomicU64,
     /// Index of the application's last command, or of a later entry; 0 if there has been none.
@@ -91,6 +94,7 @@ impl Progress {
             has_readers: AtomicBool::new(false),
             term_gaps: watch::Sender::default(),
             version: AtomicU32::new(0),
+            level: AtomicU32::new(0),
             distrusted: AtomicU64::new(0),
             last_command: AtomicU64::new(0),
             skipped: Mutex::default(),
@@ -167,6 +171,11 @@ impl Progress {
         self.version.load(Ordering::Acquire)
     }
 
+    /// Returns the highest level that has begun. It is updated before `applied`.
+    pub(crate) fn level(&self) -> Level {
+        Level(self.level.load(Ordering::Acquire))
+    }
+
     /// Returns whether neither a command nor the snapshot has needed this version yet.
     pub(crate) fn is_rollback_open(&self, version: u32, newest: Option<&SnapshotFile>) -> bool {
         let written = newest.and_then(|file| Schema::parse(&file.meta.schema));
@@ -200,6 +209,7 @@ impl Progress {
             self.term_gaps.send_replace(engine_records.term_gaps.clone());
         }
         self.version.store(engine_records.version, Ordering::Release);
+        self.level.store(engine_records.level.0, Ordering::Release);
         self.log_time_unix_ms.store(engine_records.time_unix_ms, Ordering::Relaxed);
         let at = *engine_records.membership.log_id();
         self.removed.send_if_modified(|(last, removed)| {

@@ -39,6 +39,7 @@ use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::SnapshotFile;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
+use crate::types::level::Readable;
 
 /// Number of bytes of the log that are checked at a time.
 const CHECKED_BYTES: usize = 1 << 20;
@@ -61,7 +62,7 @@ pub(crate) async fn recover_from(
     snapshots: &SnapshotDir,
     machine: &Machine,
     log: &Arc<dyn LogStore>,
-    readable: u32,
+    readable: Readable,
     data: Directory<'_>,
     observer: &Observer,
 ) -> Result<(Recovered, Option<SnapshotFile>), StartError> {
@@ -120,13 +121,13 @@ fn is_replayable(
 
 /// Brings the state machine in line with the log. Fails if neither the machine nor a snapshot
 /// reaches the first entry in the log; then only another member can provide the state. Also fails
-/// if the state contains commands of a version above `readable`. Nothing is changed then.
+/// if the state contains entries that are beyond `readable`. Nothing is changed then.
 /// Only tests have no `data`.
 pub(crate) async fn recover(
     machine: &Machine,
     log: &dyn LogStore,
     newest: Option<&SnapshotFile>,
-    readable: u32,
+    readable: Readable,
     data: Option<Directory<'_>>,
 ) -> Result<Recovered, StartError> {
     let records = machine.run(|machine| machine.records()).await.map_err(stopped)??;

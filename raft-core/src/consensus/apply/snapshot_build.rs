@@ -154,6 +154,7 @@ fn decode(mut records: Vec<KeyValue>) -> Result<(Option<EncodedKeys>, EngineStat
 /// Returns the head of a snapshot, without its length and checksum.
 pub(super) fn describe(state: &EngineState, id: String, schema: Bytes) -> proto::SnapshotMeta {
     let EngineState { records, sessions, .. } = state;
+    let (command_version, level) = records.stored_version_and_level();
     proto::SnapshotMeta {
         id,
         last_applied: records.applied.map(wire_log_id),
@@ -161,7 +162,8 @@ pub(super) fn describe(state: &EngineState, id: String, schema: Bytes) -> proto:
         version: SNAPSHOT_VERSION,
         time_unix_ms: records.time_unix_ms,
         session_bytes: sessions.encoded_len(),
-        command_version: records.version,
+        command_version,
+        level,
         history_sum: records.history,
         term_gaps: records.term_gaps.to_wire(),
         schema,

@@ -156,7 +156,7 @@ async fn a_command_newer_than_the_program_stops_the_node_with_the_reason() {
     let id = log_id(Position { term: 1, index: 4 });
     let entry = LogEntry::new(id, Payload::Normal(Proposal::new(&command)));
     let entries = futures_util::stream::iter([Ok((entry, None))]);
-    assert!(applier.reading(1).apply(entries).await.is_err());
+    assert!(applier.reading(Readable::upto(1)).apply(entries).await.is_err());
     let cause = fatal_error.cause().unwrap().to_string();
     assert!(cause.contains("T1-I4") && cause.contains("version 2"), "{cause}");
 }
@@ -178,7 +178,9 @@ async fn a_state_that_contains_newer_commands_is_neither_opened_nor_received() {
     log.purge(LogPosition { term: 1, index: 8 }, Box::new(|_| ()));
     let machine_with_it = Slow { index: 9, version: 2, begun: begun.clone(), go_on: None };
     for machine in [&machine, &Machine::start(machine_with_it, Default::default()).unwrap()] {
-        let error = recovery::recover(machine, &log, Some(&newer), 1, None).await.unwrap_err();
+        let error = recovery::recover(machine, &log, Some(&newer), Readable::upto(1), None)
+            .await
+            .unwrap_err();
         assert!(matches!(&error, StartError::TooNew(_)), "{error}");
         assert!(error.to_string().contains("the state at T1-I9 has version 2"), "{error}");
     }
@@ -190,7 +192,7 @@ async fn a_state_that_contains_newer_commands_is_neither_opened_nor_received() {
     let applier =
         Applier::new(machine, None, snapshots.clone(), offers, engine_state, progress, observer);
     let meta = openraft_snapshot(newer.clone()).unwrap().meta;
-    assert!(applier.reading(1).install_snapshot(&meta, newer).await.is_err());
+    assert!(applier.reading(Readable::upto(1)).install_snapshot(&meta, newer).await.is_err());
     assert!(fatal_error.cause().unwrap().is::<NewerVersion>());
     assert_eq!(snapshots.newest().unwrap(), None);
 }

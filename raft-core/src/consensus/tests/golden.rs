@@ -21,6 +21,7 @@ use crate::consensus::types::{
     LogEntry, LogId, Membership, Payload, Proposal, StoredMembership, Vote, log_id, node_of,
 };
 use crate::consensus::wire::{decode_entry, encode_entry};
+use crate::types::level::Level;
 use crate::types::membership::MemberRecord;
 
 /// No-op entry of a new leader at T7-I300.
@@ -100,6 +101,7 @@ fn entries() -> [(&'static str, LogEntry); 4] {
         ..Default::default()
     };
     let command = proto::Command {
+        engine_entry: None,
         serving_since_unix_ms: 0,
         version: 3,
         time_unix_ms: 1_700_000_000_000,
@@ -118,6 +120,7 @@ fn entries() -> [(&'static str, LogEntry); 4] {
 /// Returns the message encoded in [`MEMBERSHIP_WITH_TOMBSTONES`].
 fn whole_membership() -> proto::Entry {
     let member = |id: u8| proto::Member {
+        level: 0,
         node_id: u64::from(id),
         address: format!("host{id}:7400"),
         name: format!("name{id}"),
@@ -166,6 +169,7 @@ fn a_change_of_how_an_entry_is_decoded_breaks_every_disk_written_so_far() {
     assert_eq!(proto::Entry::decode(golden.clone()).unwrap(), whole_membership());
     let decoded = decode_entry(golden.clone()).unwrap();
     let record = |id: u8| MemberRecord {
+        level: Level::FIRST,
         member: Member {
             id: id.into(),
             address: format!("host{id}:7400"),
@@ -207,6 +211,7 @@ fn a_change_of_the_engines_records_breaks_every_state_machine_written_so_far() {
         ("position", "080710af02"),
     ];
     let engine_records = EngineRecords {
+        level: Level::FIRST,
         term_gaps: Default::default(),
         applied: Some(at(303)),
         membership: StoredMembership::new(Some(at(302)), membership()),

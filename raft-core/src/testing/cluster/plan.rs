@@ -226,8 +226,9 @@ impl ClusterPlan {
                 config.readable_version = typed.version;
             }
             let apply_time = apply_times.get(&id).cloned();
+            let level = config.internal.level;
             config.internal =
-                InternalSettings { apply_time, is_temporary: true, ..internal.clone() };
+                InternalSettings { apply_time, level, is_temporary: true, ..internal.clone() };
             Node::start(config, Box::new(machine), services(id), environment)
         });
         Cluster {

@@ -12,6 +12,7 @@ mod grown_keys;
 pub(crate) mod host;
 mod keys;
 pub(crate) mod ledger;
+mod levels;
 mod library;
 pub(crate) mod members;
 mod migrations;

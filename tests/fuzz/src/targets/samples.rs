@@ -23,6 +23,7 @@ pub(crate) fn member(node_id: u64) -> proto::Member {
         signing_key: vec![5; 32].into(),
         service_address: "host:443".into(),
         readable_version: 1,
+        level: 1,
     }
 }
 
@@ -33,7 +34,8 @@ pub(crate) fn hello() -> proto::HelloReply {
         time_unix_ms: 1,
         applied: at(1),
         voters: 3,
-        rules: 1,
+        rules: 2,
+        release: 1,
         ..Default::default()
     }
 }

@@ -25,7 +25,9 @@ fn decide(
     readable: u32,
 ) -> Result<DecidedBatch, BatchError> {
     let mut decided = DecidedBatch::default();
-    batch.into_iter().try_for_each(|entry| decided.add(entry, engine_state, readable))?;
+    batch
+        .into_iter()
+        .try_for_each(|entry| decided.add(entry, engine_state, Readable::upto(readable)))?;
     Ok(decided)
 }
 

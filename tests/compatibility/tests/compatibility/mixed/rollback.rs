@@ -1,9 +1,8 @@
-//! The end of the way back to 0.1.4, on SQLite. The release serves all that the present code has
-//! written, until that runs a migration. From then on, it refuses the data and leaves it whole.
+//! The end of the way back to 0.2.0, on SQLite. The release serves all that the present code has
+//! written, until a level begins. From then on, it refuses the data and leaves it whole.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use rusqlite::Connection;
 use serde_json::Value;
@@ -14,12 +13,8 @@ use crate::site::programs::Programs::{New, Old};
 use crate::stored::ledger::copy_without;
 use crate::stored::sqlite::{attempt, play};
 
-/// The builds of the service without the migration, and with it.
-const BEFORE: &str = "3";
-const AFTER: &str = "4";
-
-/// What the release says about data that it cannot read.
-const REASONS: [&str; 2] = ["with a newer program", "the types differ from the stored data"];
+/// The build of the service, which no step changes.
+const BUILD: &str = "3";
 
 /// Writes that get another rowid if they are applied twice.
 const GRANTS: [&str; 3] = [
@@ -30,115 +25,83 @@ const GRANTS: [&str; 3] = [
 
 #[test]
 #[ignore = "needs a release: mixed.sh"]
-fn a_rollback_works_until_a_migration_runs() {
+fn a_rollback_works_until_a_level_begins() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path();
-    play(root, Old, BEFORE, &["migrate", GRANTS[0]]);
-    let written = play(root, New, BEFORE, &[GRANTS[1], "dump", "die"]);
+    play(root, Old, BUILD, &["migrate", GRANTS[0]]);
+    let written = play(root, New, BUILD, &[GRANTS[1], "dump", "die"]);
 
     roll_back(root, &written);
-    migrate_and_check_refusals(root);
+    begin_level_and_check_refusals(root);
 }
 
 #[test]
 #[ignore = "needs a release: mixed.sh"]
-fn a_rollback_works_after_a_flood_of_keys_and_a_snapshot_until_a_migration_runs() {
+fn the_release_serves_a_database_that_the_present_code_has_created() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path();
-    play(root, Old, BEFORE, &["migrate", GRANTS[0]]);
-    let written = play(root, New, BEFORE, &["flood", GRANTS[1], "dump", "keys", "snapshot"]);
-    assert_eq!(written[3]["is_grown"], true);
-
-    roll_back(root, &written[1..3]);
-    assert_eq!(play(root, Old, BEFORE, &[GRANTS[2], "keys"])[1]["is_grown"], true);
-    migrate_and_check_refusals(root);
-}
-
-#[test]
-#[ignore = "needs a release: mixed.sh"]
-fn the_release_refuses_a_database_that_the_present_code_has_created() {
-    let root = tempfile::tempdir().unwrap();
-    let dump = play(root.path(), New, AFTER, &["migrate", GRANTS[0], "dump"]).remove(2);
-    check_untouched(root.path(), &dump);
+    let written = play(root, New, BUILD, &["migrate", GRANTS[0], "snapshot", GRANTS[1], "dump"]);
+    roll_back(root, &written[3..]);
 }
 
 /// The release must repeat the present code's answers to the second write and to a dump, also if it
 /// has to rebuild the database. The present code then does the same for the release.
 fn roll_back(root: &Path, written: &[Value]) {
     let rebuilt = copy_without(root, &["store"]);
-    assert_eq!(play(rebuilt.path(), Old, BEFORE, &[GRANTS[1], "dump"]), written);
-    assert_eq!(play(root, Old, BEFORE, &[GRANTS[1], "dump"]), written);
+    assert_eq!(play(rebuilt.path(), Old, BUILD, &[GRANTS[1], "dump"]), written);
+    assert_eq!(play(root, Old, BUILD, &[GRANTS[1], "dump"]), written);
 
-    let later = play(root, Old, BEFORE, &[GRANTS[2], "dump", "die"]);
+    let later = play(root, Old, BUILD, &[GRANTS[2], "dump", "die"]);
     assert_eq!(later[0][0], "[Integer(3)]");
-    assert_eq!(play(root, New, BEFORE, &[GRANTS[2], "dump"]), later);
+    assert_eq!(play(root, New, BUILD, &[GRANTS[2], "dump"]), later);
 }
 
-/// Checks the data while the migration is only in the log, and again once it is in a snapshot.
-fn migrate_and_check_refusals(root: &Path) {
-    let unmigrated = copy_without(root, &["data"]);
-    for steps in [["migrate", "dump", "die"], ["migrate", "dump", "snapshot"]] {
-        let dump = play(root, New, AFTER, &steps).remove(1);
-        check_untouched(copy_without(root, &[]).path(), &dump);
+/// Checks the data while the level is only in the log, and again once it is in a snapshot.
+fn begin_level_and_check_refusals(root: &Path) {
+    let earlier = copy_without(root, &["data"]);
+    for steps in [["level", "dump", "die"], ["level", "dump", "snapshot"]] {
+        let dump = play(root, New, BUILD, &steps).remove(1);
+
+        let whole = copy_without(root, &[]);
+        let before = checksum(whole.path());
+        check_refusal(whole.path());
+        assert_eq!(checksum(whole.path()), before);
+        check_whole(whole.path(), &dump);
 
         // Without the database, only the log or the snapshot can stop the release.
         let rebuilt = copy_without(root, &["store"]);
-        refusals(rebuilt.path());
+        check_refusal(rebuilt.path());
         check_whole(rebuilt.path(), &dump);
 
-        // A power loss can take the migration from the database, but not from the log.
+        // A power loss can take the level from the database, but not from the log.
         let behind = copy_without(root, &["store"]);
-        let store = copy_without(unmigrated.path(), &[]);
+        let store = copy_without(earlier.path(), &[]);
         fs::rename(store.path().join("store"), behind.path().join("store")).unwrap();
-        refusals(behind.path());
+        check_refusal(behind.path());
         check_whole(behind.path(), &dump);
     }
 }
 
-/// The release must refuse a migrated database before it changes any file.
-fn check_untouched(root: &Path, dump: &Value) {
-    let before = checksums(root);
-    for refusal in refusals(root) {
-        assert!(refusal.contains("the database has format 2"), "{refusal}");
-    }
-    assert_eq!(checksums(root), before);
-    check_whole(root, dump);
-}
-
-/// Returns why the release answers no read, whether or not its build has the migration.
-fn refusals(root: &Path) -> [String; 2] {
-    [AFTER, BEFORE].map(|build| {
-        let output = attempt(root, Old, build, &["dump"]);
-        let refusal = shown(&output);
-        let has_reason = REASONS.iter().any(|reason| refusal.contains(reason));
-        assert!(!output.status.success() && has_reason, "build {build} of the release: {refusal}");
-        refusal
-    })
+/// The release must answer no read, and say why.
+fn check_refusal(root: &Path) {
+    let output = attempt(root, Old, BUILD, &["dump"]);
+    let refusal = shown(&output);
+    assert!(!output.status.success() && refusal.contains("with a newer program"), "{refusal}");
 }
 
 /// The present code must take a write, and have all rows.
 fn check_whole(root: &Path, dump: &Value) {
-    assert_eq!(play(root, New, AFTER, &["migrate", "dump"])[1], *dump);
+    assert_eq!(play(root, New, BUILD, &["migrate", "dump"])[1], *dump);
 }
 
-/// Returns the checksum of each file. SQLite moves its WAL into the database when any program
-/// closes that, so these are taken from a copy in which that has happened.
-fn checksums(root: &Path) -> BTreeMap<PathBuf, String> {
+/// Returns the checksum of the database. SQLite moves its WAL into that file when any program closes
+/// it, so the checksum is taken from a copy in which that has happened.
+fn checksum(root: &Path) -> Vec<u8> {
     let copy = copy_without(root, &[]);
-    let db = Connection::open(copy.path().join("store/shop.db")).unwrap();
+    let file = copy.path().join("store/shop.db");
+    let db = Connection::open(&file).unwrap();
     let verdict: String = db.query_row("PRAGMA integrity_check", [], |row| row.get(0)).unwrap();
     assert_eq!(verdict, "ok");
     drop(db);
-
-    let mut checksums = BTreeMap::new();
-    let mut paths = vec![copy.path().to_owned()];
-    while let Some(path) = paths.pop() {
-        if path.is_dir() {
-            paths.extend(fs::read_dir(&path).unwrap().map(|it| it.unwrap().path()));
-        } else {
-            let checksum = hex::encode(Sha256::digest(fs::read(&path).unwrap()));
-            checksums.insert(path.strip_prefix(copy.path()).unwrap().to_owned(), checksum);
-        }
-    }
-    checksums
+    Sha256::digest(fs::read(file).unwrap()).to_vec()
 }

@@ -15,8 +15,8 @@ use crate::site::{Site, steps};
 use crate::stored::members::{Kind, Members, NEVER};
 use crate::stored::records::{Records, remove};
 use crate::stored::{
-    answer, browser, credentials, database, formats, grown_keys, host, keys, ledger, library,
-    migrations, remote, restore_managers, retries, story,
+    answer, browser, credentials, database, formats, grown_keys, host, keys, ledger, levels,
+    library, migrations, remote, restore_managers, retries, story,
 };
 
 /// Keys whose values are not stored: wording, and the circumstances of one run.
@@ -61,6 +61,7 @@ fn a_release_is_recorded() {
     pack(&records, "migrations", migrations::write(Old).path());
     pack(&records, "database", database::write(Old).path());
     pack(&records, "grown-keys", grown_keys::write(Old).path());
+    pack(&records, "levels", levels::write(Old).path());
     pack(&records, "set-back", retries::write_two_pasts(Old).path());
     record_messenger(&records);
     record_members(&records, Kind::Typed);
