@@ -63,6 +63,7 @@ mod settings;
 mod snapshot;
 mod status;
 mod timer;
+mod tracker;
 mod transfer;
 mod types;
 mod wire;
@@ -109,6 +110,7 @@ use crate::consensus::replication::peer::OutboundCalls;
 use crate::consensus::snapshot::compaction::Compaction;
 use crate::consensus::snapshot::receive::Receiver;
 use crate::consensus::status::EngineView;
+use crate::consensus::tracker::{FollowerProgress, ProgressTracker};
 use crate::consensus::types::{LogId, position};
 use crate::error::StartError;
 use crate::identity::high_water::LostEntries;
@@ -178,6 +180,7 @@ pub(crate) struct Engine {
     offers: SnapshotOffers,
     clock: Arc<LogClock>,
     clocks: Arc<MemberClocks>,
+    followers: Arc<ProgressTracker>,
     stamps: Arc<StampSignals>,
     serving: Arc<serving::Serving>,
     quiet_term: Arc<AtomicU64>,
@@ -278,6 +281,7 @@ impl Engine {
             OutboundCalls::new(parts.members, sent, shared, config, guards, observer.clone());
         let settings = Arc::new(settings::settings(config)?);
         let (clocks, quiet_term) = (Arc::clone(&outbound.clocks), Arc::clone(&outbound.quiet_term));
+        let followers = Arc::clone(&outbound.followers);
         let network = Network(Arc::new(outbound));
         let log_scope = LogScope::of_this_node();
         let raft =
@@ -332,6 +336,7 @@ impl Engine {
             offers,
             clock: parts.clock,
             clocks,
+            followers,
             stamps: Arc::default(),
             serving: Arc::default(),
             quiet_term,
@@ -351,6 +356,11 @@ impl Engine {
     /// Returns the receiver of measurements, events and faults.
     pub(crate) fn observer(&self) -> &Observer {
         &self.observer
+    }
+
+    /// Returns what this node has learnt of another member as its leader.
+    pub(crate) fn follower(&self, id: NodeId) -> Arc<FollowerProgress> {
+        self.followers.of(id)
     }
 
     /// Returns what keeps this node from serving or voting.

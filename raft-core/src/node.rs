@@ -407,7 +407,7 @@ impl NodeInternals<'_> {
     /// Time since 1970 at which this node's certificate expires; `None` without TLS.
     #[must_use]
     pub fn certificate_expiry(self) -> Option<Duration> {
-        self.running.observer.metrics.certificate_until.get()
+        self.running.observer.condition().certificate_expiry
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use raft_core_wire::position::Position;
+use telegraph_proto::raft::KeyLimits;
 use tokio::sync::watch;
 
 use crate::consensus::Engine;
@@ -26,7 +27,7 @@ impl Engine {
         let seen = self.view.seen();
         if seen.leader == Some(self.view.us()) {
             let others = self.successors().into_iter();
-            let applied = others.map(|id| self.observer.metrics.peer(id).applied.get());
+            let applied = others.map(|id| self.follower(id).report().applied);
             let report = Report {
                 term: seen.vote.leader_id.term,
                 committed: seen.committed.map_or(0, |id| id.index),
@@ -86,6 +87,11 @@ impl Engine {
     /// Returns the log time until which three quarters of the room for keys are taken.
     pub(crate) fn keys_scarce_until(&self) -> u64 {
         self.progress.keys_scarce_until.load(Ordering::Relaxed)
+    }
+
+    /// Returns the applied limits of the table of keys, if there is one.
+    pub(crate) fn key_limits(&self) -> Option<KeyLimits> {
+        *self.progress.key_limits.borrow()
     }
 
     /// Watches the table of keys. The value is present while its size may have to change.

@@ -7,7 +7,6 @@ mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use openraft::errors::{InitializeError, RaftError};
 use raft_core_wire::member::{Member, NodeId};
@@ -93,7 +92,7 @@ impl Engine {
 
     /// Returns `true` if a member has told this leader that it must stay a learner.
     pub(crate) fn never_votes(&self, id: NodeId) -> bool {
-        self.observer().metrics.peer(id).never_votes.load(Ordering::Relaxed)
+        self.follower(id).report().never_votes
     }
 
     /// Returns the highest command version that was applied on this node.

@@ -24,13 +24,11 @@ impl Engine {
     /// and to apply. Left out are those that have not answered recently, are fenced, or have fallen
     /// behind. Empty unless this node leads. Every transfer chooses among these.
     pub(crate) fn successors(&self) -> Vec<NodeId> {
-        let metrics = &self.observer.metrics;
         let us = self.view.us();
         let voters = self.view.seen().voters();
         let is_fit = |id: NodeId| {
-            let peer = metrics.peer(id);
-            !peer.is_fenced.load(Ordering::Relaxed)
-                && !peer.has_fallen_behind.load(Ordering::Relaxed)
+            let report = self.follower(id).report();
+            !report.is_fenced && !report.has_fallen_behind
         };
 
         let mut replicated = self.view.replicated();
@@ -42,7 +40,7 @@ impl Engine {
         // The keys are cached, because replies change them meanwhile.
         replicated.sort_by_cached_key(|(id, last)| {
             let received = last.map_or(0, |last| last.index);
-            let applied = metrics.peer(*id).applied.get();
+            let applied = self.follower(*id).report().applied;
             std::cmp::Reverse((received.saturating_add(applied), received))
         });
         replicated.into_iter().map(|(id, _)| id).collect()

@@ -88,14 +88,15 @@ impl Node {
         let (observer, sync) = (&self.running.observer, self.running.log.stats().sync);
         let (syncs, seconds) = sync.map_or((0, 0.0), |it| (it.count(), it.sum()));
         let engine = &self.running.engine;
+        let condition = observer.condition();
         StorageHealth {
-            is_slow: observer.metrics.disk_slow.get() == 1,
+            is_slow: condition.is_disk_slow,
             is_low: observer.low_disk.is_low(),
             refuses_proposals: observer.low_disk.refuses(),
-            replica_differs: observer.metrics.replica_differs.get() == 1,
+            replica_differs: condition.replica_differs,
             is_fenced: self.internal().is_fenced(),
             has_lost_entries: engine.has_lost_entries(),
-            has_unreadable_snapshot: observer.metrics.snapshot_unreadable.get() == 1,
+            has_unreadable_snapshot: observer.discarded_snapshot.borrow().is_some(),
             lacks_strict_mode: self.running.lax_tables.exist(),
             lacks_room_for_keys: self
                 .log_time()

@@ -32,7 +32,7 @@ impl Node {
     /// [sizes itself](crate::guide::guarantees#idempotency-keys).
     #[must_use]
     pub fn key_limits(&self) -> Option<KeyLimits> {
-        let limits = self.applied_key_limits().filter(|limits| !is_automatic(*limits))?;
+        let limits = self.running.engine.key_limits().filter(|limits| !is_automatic(*limits))?;
         let keep_for = Duration::from_secs(limits.keep_seconds.into());
         Some(KeyLimits { keys: limits.keys, keep_for })
     }
@@ -77,19 +77,12 @@ impl Node {
         self.read_before_proposing(timeout).await?;
         let is_same =
             |it: proto::KeyLimits| it == limits || (is_automatic(it) && is_automatic(limits));
-        if !self.applied_key_limits().is_some_and(is_same) {
+        if !self.running.engine.key_limits().is_some_and(is_same) {
             self.record(
                 began,
                 self.attempt(EngineEntry::KeyLimits(limits).command(), deadline).await,
             )?;
         }
         Ok(())
-    }
-
-    fn applied_key_limits(&self) -> Option<proto::KeyLimits> {
-        let metrics = &self.running.observer.metrics;
-        let keys = u32::try_from(metrics.keys_limit.get()).ok().filter(|keys| *keys > 0)?;
-        let keep_seconds = u32::try_from(metrics.keys_keep.get()).ok()?;
-        Some(proto::KeyLimits { keys, keep_seconds })
     }
 }

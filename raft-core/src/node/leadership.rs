@@ -25,6 +25,6 @@ impl Node {
 
     /// Changes the [priority](crate::NodeBuilder::leader_priority) of this member until it stops.
     pub fn set_leader_priority(&self, priority: u8) {
-        self.running.observer.metrics.leader_priority.set(priority.into());
+        self.running.observer.set_leader_priority(priority);
     }
 }

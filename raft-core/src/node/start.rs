@@ -130,7 +130,7 @@ pub(crate) async fn start(
         queries,
     };
     let running = open(parts, status, sockets, services);
-    running.observer.metrics.leader_priority.set(running.config.leader_priority.into());
+    running.observer.set_leader_priority(running.config.leader_priority);
 
     start_founding(&running);
     if has_timers {

@@ -77,7 +77,7 @@ impl NodeStorage {
         let credentials = config.tls.as_ref().map(MemberTls::new).transpose()?;
         let observer = Observer::default();
         if let Some(MemberTls { validity, .. }) = &credentials {
-            observer.metrics.certificate_until.set(Duration::from_secs(validity.until_unix_s));
+            observer.set_certificate_expiry(Duration::from_secs(validity.until_unix_s));
         }
         let disk = environment.disk.as_ref();
         disk_at_start::make_room(config, disk, &observer)?;

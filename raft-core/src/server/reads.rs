@@ -20,7 +20,7 @@ impl Service {
     ) -> Result<ReadIndexReply, Status> {
         let caller = self.admit(Rpc::ReadIndex, at, request.caller.as_ref()).await?;
         if caller.is_member {
-            self.engine.observer().metrics.peer(caller.id).set_has_readers(true);
+            self.engine.follower(caller.id).set_has_readers(true);
         }
 
         let confirmed =

@@ -1,5 +1,7 @@
 //! Metrics of a node. Updates never block each other on the hot path.
 //!
+//! Nothing decides by a metric, so a change here cannot alter what a node does.
+//!
 //! To add a metric, add a row to the table below: it declares the field, and prints it.
 //! `metrics/node_page.rs` adds what is known elsewhere: the state of the node, its log, its disk
 //! and its queues.

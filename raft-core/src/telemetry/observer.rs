@@ -1,7 +1,7 @@
 //! Collects measurements, events and faults from all parts of a node.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use raft_core_base::disk::Space;
@@ -41,6 +41,19 @@ pub(crate) struct Observer {
     pub(crate) blocked_timers: Arc<Blockage>,
     /// Fatal error that stops the node, once a part of it has failed.
     pub(crate) fatal_error: FatalError,
+    leader_priority: Arc<AtomicU32>,
+    condition: watch::Sender<Condition>,
+}
+
+/// What the monitors have found out about this node. Metrics only mirror it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Condition {
+    /// Whether appends take too long for the election timeout.
+    pub(crate) is_disk_slow: bool,
+    /// Whether this replica differs from the present leader's.
+    pub(crate) replica_differs: bool,
+    /// Time since 1970 at which the certificate expires; `None` without TLS.
+    pub(crate) certificate_expiry: Option<Duration>,
 }
 
 impl Default for Observer {
@@ -57,11 +70,42 @@ impl Default for Observer {
             discarded_snapshot: watch::Sender::new(None),
             blocked_timers: Arc::default(),
             fatal_error: FatalError::default(),
+            leader_priority: Arc::default(),
+            condition: watch::Sender::default(),
         }
     }
 }
 
 impl Observer {
+    /// Returns the priority of this member as leader.
+    pub(crate) fn leader_priority(&self) -> u32 {
+        self.leader_priority.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_leader_priority(&self, priority: u8) {
+        self.leader_priority.store(priority.into(), Ordering::Relaxed);
+        self.metrics.leader_priority.set(priority.into());
+    }
+
+    pub(crate) fn condition(&self) -> Condition {
+        *self.condition.borrow()
+    }
+
+    pub(crate) fn set_disk_slow(&self, is_slow: bool) {
+        self.condition.send_modify(|condition| condition.is_disk_slow = is_slow);
+        self.metrics.disk_slow.set(is_slow.into());
+    }
+
+    pub(crate) fn set_replica_differs(&self, differs: bool) {
+        self.condition.send_modify(|condition| condition.replica_differs = differs);
+        self.metrics.replica_differs.set(differs.into());
+    }
+
+    pub(crate) fn set_certificate_expiry(&self, expiry: Duration) {
+        self.condition.send_modify(|condition| condition.certificate_expiry = Some(expiry));
+        self.metrics.certificate_until.set(expiry);
+    }
+
     /// Returns whether this node's last transfer of leadership still holds.
     pub(crate) fn has_handed_over(&self) -> bool {
         self.handed_over_until.borrow().is_some_and(|until| Instant::now() < until)
@@ -83,8 +127,11 @@ impl Observer {
     /// Records that a snapshot was discarded, because the state cannot be restored from it.
     pub(crate) fn snapshot_unreadable(&self, upto: Position, why: &str) {
         self.metrics.snapshot_unreadable.set(1);
-        self.events.emit(Event::SnapshotUnreadable { why: why.into() });
-        self.discarded_snapshot.send_replace(Some((upto, why.into())));
+        // Those who receive the event, or are woken by the value, find the other there too.
+        self.discarded_snapshot.send_modify(|last| {
+            *last = Some((upto, why.into()));
+            self.events.emit(Event::SnapshotUnreadable { why: why.into() });
+        });
     }
 
     /// Records that a snapshot from a leader was installed.

@@ -318,7 +318,7 @@ impl History {
     /// entries. Reports when this replica begins to differ.
     pub(crate) fn compare(&self, observer: &Observer) {
         let Some((differed, differs)) = self.judge() else { return };
-        observer.metrics.replica_differs.set(differs.into());
+        observer.set_replica_differs(differs);
         observer.metrics.replica_comparisons.one();
         if differs && !differed {
             observer.events.emit(Event::ReplicaDiffers);
@@ -326,7 +326,9 @@ impl History {
 
         // The first difference is the one to know about. It stays until the node stops.
         let unreported = self.kept().unreported.take();
-        if let Some(difference) = unreported.filter(|_| observer.metrics.builds_differ.get() == 0) {
+        if let Some(difference) = unreported
+            && !observer.task_errors.is_failing("builds")
+        {
             observer.metrics.builds_differ.set(1);
             observer.task_errors.fail("builds", difference);
             tracing::error!("{difference}");

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use raft_core_wire::member::NodeId;
 use raft_core_wire::position::Position;
 use raft_core_wire::schema::Schema;
+use telegraph_proto::raft::KeyLimits;
 use tokio::sync::watch;
 
 use crate::consensus::apply::audit::Audit;
@@ -46,6 +47,8 @@ pub(crate) struct Progress {
     pub(crate) keys_full_until: AtomicU64,
     /// Log time until which three quarters of that room are taken.
     pub(crate) keys_scarce_until: AtomicU64,
+    /// Limits of the table of keys, if there is one. They are updated before `applied`.
+    pub(crate) key_limits: watch::Sender<Option<KeyLimits>>,
     /// State of the table of keys while its size may have to change. It is updated before
     /// `applied`.
     pub(crate) key_usage: watch::Sender<Option<Usage>>,
@@ -89,6 +92,7 @@ impl Progress {
             log_time_unix_ms: AtomicU64::new(0),
             keys_full_until: AtomicU64::new(0),
             keys_scarce_until: AtomicU64::new(0),
+            key_limits: watch::Sender::new(None),
             key_usage: watch::Sender::new(None),
             has_new_rules: AtomicBool::new(false),
             has_readers: AtomicBool::new(false),
@@ -202,6 +206,8 @@ impl Progress {
         engine_state.sessions.report(engine_records.time_unix_ms, &observer.metrics);
         self.keys_full_until.store(engine_state.sessions.keys_full_until(), Ordering::Relaxed);
         self.keys_scarce_until.store(engine_state.sessions.keys_scarce_until(), Ordering::Relaxed);
+        let limits = engine_state.sessions.key_limits();
+        self.key_limits.send_if_modified(|last| std::mem::replace(last, limits) != limits);
         let usage = engine_state.sessions.key_usage(engine_records.time_unix_ms);
         self.key_usage.send_if_modified(|last| std::mem::replace(last, usage) != usage);
         self.has_new_rules.store(engine_state.sessions.has_new_rules(), Ordering::Relaxed);

@@ -232,7 +232,7 @@ impl InboundCalls {
             applied_index,
             has_fallen_behind: applied_index < self.catch_up.overdue_index(),
             leader_unreachable: self.observer.misses_leader.load(Ordering::Relaxed),
-            leader_priority: self.observer.metrics.leader_priority.get() as u32,
+            leader_priority: self.observer.leader_priority(),
             has_handed_over: self.observer.has_handed_over(),
             // A fenced standby must not take the place of a sound voter.
             never_votes: self.guards.never_votes || self.guards.fence.is_up(),

@@ -78,9 +78,9 @@ where
     // openraft starts anew when a member's record changes, while the former stream still delivers.
     // Large entries wait for its end, and only then ask what the member lacks.
     let sending = if is_large(&first) {
-        Some(peer.metrics.sending.lock().await)
+        Some(peer.progress.sending.lock().await)
     } else {
-        peer.metrics.sending.try_lock().ok()
+        peer.progress.sending.try_lock().ok()
     };
 
     let open = if is_large(&first) {
@@ -146,7 +146,7 @@ async fn held_already(peer: &PeerClient, request: &Request) -> Result<Option<Log
             hint.log_ids.last().copied().map(position)
         }
         // Other refusals do not name the end of the log.
-        Err(_) => peer.metrics.acknowledged(request.vote.leader_id.term),
+        Err(_) => peer.progress.acknowledged(request.vote.leader_id.term),
     };
 
     // A hint does not say that the entry is durable, so the member has to confirm it.
@@ -279,7 +279,7 @@ impl<'p, S: Stream<Item = Request> + Send + Unpin + 'p> AppendPipeline<'p, S> {
                 stalled.set(peer.unless_stalled(stall, RPCTypes::AppendEntries, pending()).fuse());
             }
 
-            let has_readers = peer.metrics.has_readers.load(Ordering::Relaxed);
+            let has_readers = peer.progress.has_readers();
             if let Some(input) = &mut self.input {
                 input.has_readers = has_readers;
             }
@@ -304,7 +304,7 @@ impl<'p, S: Stream<Item = Request> + Send + Unpin + 'p> AppendPipeline<'p, S> {
                     }
                     None => self.input = None,
                 },
-                () = peer.metrics.first_reader.notified(), if !has_readers => {}
+                () = peer.progress.first_reader.notified(), if !has_readers => {}
                 late = &mut stalled => return late,
             }
         }

@@ -1,7 +1,6 @@
 //! An open stream of append requests to one member.
 
 use std::collections::VecDeque;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::RPCTypes;
@@ -84,7 +83,7 @@ impl AppendStream {
             let mut client = peer.client().await?;
             let first = proto::AppendRequest {
                 caller: peer.caller(),
-                acknowledged: peer.metrics.acknowledged(term).map(wire_position),
+                acknowledged: peer.progress.acknowledged(term).map(wire_position),
                 digest: next_digest(&mut digest_due, peer),
                 log_clock_unix_ms: log_clock(peer, term),
                 audit: peer.outbound.progress.audit.request_for(peer.id, term),
@@ -139,26 +138,15 @@ impl AppendStream {
         asked.check(&result).map_err(malformed)?;
         peer.answered();
         peer.outbound.clocks.record(peer.id, self.term, &reply);
-        peer.metrics.low_disk.store(reply.low_disk, Ordering::Relaxed);
-        let is_exhausted = reply.low_disk && !reply.has_room_to_free;
-        peer.metrics.is_exhausted.store(is_exhausted, Ordering::Relaxed);
-        let was_fenced = peer.metrics.is_fenced.swap(reply.is_fenced, Ordering::Relaxed);
-        if reply.is_fenced && !was_fenced {
+        peer.metrics.low_disk.set(reply.low_disk.into());
+        let before = peer.progress.record(&reply);
+        if reply.is_fenced && !before.is_fenced {
             let progress = &peer.outbound.progress;
             progress.distrust_replay_upto(progress.applied.borrow().unwrap_or_default().index);
         }
         peer.outbound.progress.audit.record(peer.id, reply.audit, reply.is_fenced);
-        peer.metrics.applied.set(reply.applied_index);
-        peer.metrics.has_fallen_behind.store(reply.has_fallen_behind, Ordering::Relaxed);
-        peer.metrics.build.set(reply.build.into());
-        peer.metrics.compared_index.set(reply.compared_index);
-        peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);
-        peer.metrics.leader_priority.set(reply.leader_priority.into());
-        peer.metrics.never_votes.store(reply.never_votes, Ordering::Relaxed);
-        peer.metrics.has_handed_over.store(reply.has_handed_over, Ordering::Relaxed);
-        peer.metrics.set_has_readers(!reply.has_no_readers);
         match result {
-            Ok(Some(matched)) => peer.metrics.record_acknowledged(self.term, position(matched)),
+            Ok(Some(matched)) => peer.progress.record_acknowledged(self.term, position(matched)),
             Err(AppendError::Conflict { log_id: lacks, .. }) => self.report_lost(peer, lacks),
             _ => {}
         }
@@ -167,7 +155,7 @@ impl AppendStream {
 
     /// Reports a member that lacks an entry it has acknowledged, because it has lost it.
     fn report_lost(&self, peer: &PeerClient, lacks: LogId) {
-        if let Some(had) = peer.metrics.acknowledged(self.term)
+        if let Some(had) = peer.progress.acknowledged(self.term)
             && position(lacks) <= had
         {
             peer.outbound.observer.events.emit(Event::MemberLostEntries { member: peer.id, had });
@@ -182,7 +170,7 @@ fn next_digest(due: &mut Instant, peer: &PeerClient) -> Option<proto::HistoryDig
         return None;
     }
     *due = now + DIGEST_INTERVAL;
-    Some(peer.outbound.progress.history.digest(peer.metrics.compared_index.get()))
+    Some(peer.outbound.progress.history.digest(peer.progress.report().compared_index))
 }
 
 fn push(

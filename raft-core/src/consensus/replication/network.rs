@@ -56,6 +56,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
         let peer = PeerClient {
             id,
             outbound: Arc::clone(&self.0),
+            progress: self.0.followers.of(id),
             metrics,
             bulk: None,
             owes_hello: Arc::default(),

@@ -19,6 +19,7 @@ use crate::consensus::guards::Guards;
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log_clock::LogClock;
 use crate::consensus::replication::clocks::MemberClocks;
+use crate::consensus::tracker::{FollowerProgress, ProgressTracker};
 use crate::consensus::types::TypeConfig;
 use crate::consensus::wire::Malformed;
 use crate::membership::client::{MemberClient, RaftClient, raft_client};
@@ -56,6 +57,8 @@ pub(crate) struct OutboundCalls {
     pub(crate) heard: LeaderContact,
     /// Clock readings of the members.
     pub(crate) clocks: Arc<MemberClocks>,
+    /// Progress of the members.
+    pub(crate) followers: Arc<ProgressTracker>,
     /// What keeps this node from serving or voting.
     pub(crate) guards: Arc<Guards>,
     /// Receiver of measurements, events and faults.
@@ -86,6 +89,7 @@ impl OutboundCalls {
             clock,
             heard,
             clocks: Arc::default(),
+            followers: Arc::default(),
             guards,
             observer,
         }
@@ -99,6 +103,8 @@ pub(crate) struct PeerClient {
     pub(crate) id: NodeId,
     /// State shared by the clients of all members.
     pub(crate) outbound: Arc<OutboundCalls>,
+    /// What this node knows of the member.
+    pub(crate) progress: Arc<FollowerProgress>,
     /// Measurements of the calls to this member.
     pub(crate) metrics: Arc<PeerMetrics>,
     /// Receipts of the connection for entries and snapshots, if this client uses that one.
@@ -156,7 +162,7 @@ impl PeerClient {
 
     /// Records that the member has answered.
     pub(crate) fn answered(&self) {
-        if self.metrics.contacts.record(CallOutcome::Connected) {
+        if self.record_contact(CallOutcome::Connected) {
             self.outbound.members.refusals.clear(self.id);
             self.emit(Event::MemberConnected { member: self.id });
         }
@@ -168,7 +174,7 @@ impl PeerClient {
         let why = status.message();
         match status.code() {
             Code::FailedPrecondition => {
-                self.metrics.contacts.record(CallOutcome::Refused);
+                self.record_contact(CallOutcome::Refused);
                 self.outbound.members.record_refusal(self.id, &status);
             }
             Code::Unavailable
@@ -196,9 +202,17 @@ impl PeerClient {
     }
 
     fn missed(&self, why: &str) {
-        if self.metrics.contacts.record(CallOutcome::Unreachable) {
+        if self.record_contact(CallOutcome::Unreachable) {
             self.emit(Event::MemberUnreachable { member: self.id, why: why.into() });
         }
+    }
+
+    /// Records the outcome of a call, and returns whether it is to be reported.
+    fn record_contact(&self, outcome: CallOutcome) -> bool {
+        let contacts = &self.progress.contacts;
+        let is_news = contacts.record(outcome);
+        self.metrics.reachable.set(contacts.is_connected().into());
+        is_news
     }
 
     fn emit(&self, event: Event) {

@@ -23,7 +23,7 @@ pub(super) async fn before_first_entry(peer: &PeerClient, vote: Vote) -> Result<
     // openraft may start a second stream while the first one still sends the snapshot.
     let _sending = match most_needed(peer) {
         0 => return Ok(()),
-        _ => peer.metrics.sending.lock().await,
+        _ => peer.progress.sending.lock().await,
     };
     let needed = needed_by(peer, vote).await?;
     if needed == 0 {
@@ -71,14 +71,14 @@ async fn needed_by(peer: &PeerClient, vote: Vote) -> Result<u64, CallError> {
         return Ok(0);
     }
     let progress = &peer.outbound.progress;
-    let own = progress.history.build().map(|build| u64::from(build.0));
+    let own = progress.history.build().map(|build| build.0);
     let last = last_command(peer);
-    if own == Some(peer.metrics.build.get()) || last == 0 {
+    if own == Some(peer.progress.report().build) || last == 0 {
         return Ok(progress.distrusted());
     }
 
     // An index that followed the commands would be ahead of each snapshot.
-    Ok(progress.distrusted().max(*peer.metrics.seed_upto.get_or_init(|| last)))
+    Ok(progress.distrusted().max(*peer.progress.seed_upto.get_or_init(|| last)))
 }
 
 /// Returns whether the member is empty, and can take this leader's state.

@@ -86,7 +86,7 @@ impl CertificateWatch {
 
     fn take_up(&self, tls: Tls, credentials: MemberTls) {
         let until_unix_s = credentials.validity.until_unix_s;
-        self.observer.metrics.certificate_until.set(Duration::from_secs(until_unix_s));
+        self.observer.set_certificate_expiry(Duration::from_secs(until_unix_s));
         self.credentials.send_replace(credentials);
         self.tls.send_replace(Some(tls));
         self.observer.events.emit(Event::CertificateRenewed { until_unix_s });

@@ -3,7 +3,6 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use raft_core_base::disk::{Disk as _, RealDisk, Space};
@@ -117,7 +116,7 @@ impl DiskWatch {
                 let election_timeout_min = self.election_min;
                 self.observer.events.emit(Event::DiskSlow { append, election_timeout_min });
             }
-            self.observer.metrics.disk_slow.set(u64::from(pace.slow));
+            self.observer.set_disk_slow(pace.slow);
         }
     }
 
@@ -243,7 +242,7 @@ impl DiskWatch {
         }
         let voters = status.voters.iter().map(|voter| match voter.id == status.node_id {
             true => here,
-            false => self.observer.metrics.peer(voter.id).is_exhausted.load(Ordering::Relaxed),
+            false => self.engine.follower(voter.id).report().is_exhausted,
         });
         must_refuse(here, voters)
     }
@@ -259,11 +258,11 @@ impl DiskWatch {
         let us = status.node_id;
         let low = |id: NodeId| match id == us {
             true => here,
-            false => self.observer.metrics.peer(id).low_disk.load(Ordering::Relaxed),
+            false => self.engine.follower(id).report().has_low_disk,
         };
         let refuses = must_refuse(here, status.voters.iter().map(|voter| low(voter.id)));
         let fit = |id: &NodeId| {
-            let reachable = self.observer.metrics.peer(*id).contacts.is_connected();
+            let reachable = self.engine.follower(*id).contacts.is_connected();
             *id != us && status.voters.iter().any(|voter| voter.id == *id) && reachable && !low(*id)
         };
         let successor = if here { self.engine.successors().into_iter().find(fit) } else { None };

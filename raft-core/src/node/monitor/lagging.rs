@@ -11,7 +11,6 @@
 //! Elections themselves ignore the lag, so a member that lags still wins if no other can.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use raft_core_wire::member::NodeId;
@@ -124,8 +123,8 @@ impl LagWatch {
     /// Returns the time that a new leader gets to draw level with a voter. A favourite would
     /// otherwise return the lead that it has just been given.
     fn patience_with(&self, voter: NodeId) -> Duration {
-        let metrics = &self.engine.observer().metrics;
-        let outranks = metrics.leader_priority.get() > metrics.peer(voter).leader_priority.get();
+        let own = self.engine.observer().leader_priority();
+        let outranks = own > self.engine.follower(voter).report().leader_priority;
         if outranks { self.patience.max(self.favoured_lag) } else { self.patience }
     }
 
@@ -151,11 +150,9 @@ impl LagWatch {
 
         // The last leader had a reason to leave, and one with a low disk would hand over again.
         let has_left = self.engine.last_followed().filter(|_| self.elected.elapsed() < self.pause);
-        let metrics = &self.engine.observer().metrics;
         let mut voters = self.engine.successors();
-        voters.retain(|id| {
-            Some(*id) != has_left && !metrics.peer(*id).low_disk.load(Ordering::Relaxed)
-        });
+        voters
+            .retain(|id| Some(*id) != has_left && !self.engine.follower(*id).report().has_low_disk);
         voters
     }
 
@@ -166,6 +163,6 @@ impl LagWatch {
     }
 
     fn applied_by(&self, id: NodeId) -> u64 {
-        self.engine.observer().metrics.peer(id).applied.get()
+        self.engine.follower(id).report().applied
     }
 }

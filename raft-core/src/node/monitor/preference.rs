@@ -4,7 +4,6 @@
 //! moment, so a favourite must keep up twice as long for each one that it has had from this node.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use raft_core_wire::member::NodeId;
@@ -49,21 +48,21 @@ pub(super) async fn run(engine: Engine, config: Config) {
 /// Returns the voters with a higher priority that have room and have applied the entry at
 /// `applied`, the highest first. None while another transfer holds, or the members change.
 fn favourites(engine: &Engine, applied: u64) -> Vec<NodeId> {
-    let (metrics, mut voters) = (&engine.observer().metrics, engine.successors());
-    let holds = |id: &NodeId| metrics.peer(*id).has_handed_over.load(Ordering::Relaxed);
-    if voters.iter().any(holds)
+    let report = |id: &NodeId| engine.follower(*id).report();
+    let mut voters = engine.successors();
+    if voters.iter().any(|id| report(id).has_handed_over)
         || engine.observer().has_handed_over()
         || engine.is_changing_members()
     {
         return Vec::new();
     }
+
+    let own = engine.observer().leader_priority();
     voters.retain(|id| {
-        let peer = metrics.peer(*id);
-        peer.leader_priority.get() > metrics.leader_priority.get()
-            && peer.applied.get() >= applied
-            && !peer.low_disk.load(Ordering::Relaxed)
+        let voter = report(id);
+        voter.leader_priority > own && voter.applied >= applied && !voter.has_low_disk
     });
-    voters.sort_by_cached_key(|id| std::cmp::Reverse(metrics.peer(*id).leader_priority.get()));
+    voters.sort_by_cached_key(|id| std::cmp::Reverse(report(id).leader_priority));
     voters
 }
 

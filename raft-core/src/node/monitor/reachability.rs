@@ -121,8 +121,8 @@ impl Reachability {
     /// Returns the successor of this leader if more than half of the other voters cannot call it.
     fn successor(&self, status: &Status) -> Option<NodeId> {
         let misses_us = |id: &NodeId| {
-            let metrics = self.observer.metrics.peer(*id);
-            metrics.contacts.is_connected() && metrics.misses_us.load(Ordering::Relaxed)
+            let follower = self.engine.follower(*id);
+            follower.contacts.is_connected() && follower.report().misses_us
         };
         let others: Vec<NodeId> =
             status.voters.iter().map(|voter| voter.id).filter(|id| *id != status.node_id).collect();

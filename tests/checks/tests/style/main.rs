@@ -124,6 +124,11 @@ fn libraries_are_named_where_they_belong_and_nowhere_else() {
 }
 
 #[test]
+fn the_engine_decides_nothing_by_a_metric() {
+    none(rust_sources().iter().flat_map(words::check_metrics).collect());
+}
+
+#[test]
 fn lock_files_name_only_the_public_registry() {
     for path in ["Cargo.lock", "benches/peers/Cargo.lock", "tests/fuzz/Cargo.lock"] {
         let text = std::fs::read_to_string(root().join(path)).unwrap();

@@ -1,6 +1,6 @@
 //! Words, and where they may stand.
 
-use crate::source::{Source, Violation};
+use crate::source::{Source, Violation, line_of};
 
 /// Words of the code, below which folders they are looked for, and where alone they may be found.
 struct Named {
@@ -128,6 +128,23 @@ pub(crate) fn check_named(source: &Source) -> Vec<Violation> {
     violations
 }
 
+/// Reports a gauge or a counter that the engine reads outside its telemetry.
+pub(crate) fn check_metrics(source: &Source) -> Vec<Violation> {
+    let is_engine = source.path.starts_with("raft-core/src/") && !source.is_test();
+    if !is_engine || source.path.starts_with("raft-core/src/telemetry/") {
+        return Vec::new();
+    }
+
+    let code = &source.production;
+    let reads = code.match_indices("metrics.").filter(|(at, word)| {
+        let statement = code[at + word.len()..].split(';').next().unwrap_or_default();
+        statement.split('.').take(3).any(|call| call.starts_with("get()"))
+    });
+    let why =
+        "a metric is read here: keep the state where it belongs, and let the metric mirror it";
+    reads.map(|(at, _)| source.violation(line_of(code, at), why)).collect()
+}
+
 /// Reports packages in a lock file that do not come from the public registry.
 pub(crate) fn check_lock(source: &Source) -> Vec<Violation> {
     let public = r#"source = "registry+https://github.com/rust-lang/crates.io-index""#;
@@ -162,6 +179,14 @@ fn a_library_outside_its_place_is_found_and_a_comment_is_not() {
     assert_eq!(found(check_named, "raft-core/src/node.rs", text).len(), 1);
     assert_eq!(found(check_named, "raft-core/src/lib.rs", "pub use consensus::Log;\n").len(), 1);
     assert_eq!(found(check_named, "bins/client/src/a.rs", "fn f(d: redb::Database) {}").len(), 1);
+}
+
+#[test]
+fn a_metric_that_the_engine_reads_is_found() {
+    let text =
+        "fn f() {\n metrics.keys.set(1);\n metrics.keys.get();\n metrics.peer(1).lag.get(); }";
+    assert_eq!(found(check_metrics, "raft-core/src/node.rs", text).len(), 2);
+    assert_eq!(found(check_metrics, "raft-core/src/telemetry/page.rs", text), [""; 0]);
 }
 
 #[test]

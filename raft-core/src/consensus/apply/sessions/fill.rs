@@ -1,5 +1,7 @@
 //! Reports the fill of both tables, to operators and to the leader that sizes the table of keys.
 
+use telegraph_proto::raft::KeyLimits;
+
 use crate::consensus::apply::sessions::Sessions;
 use crate::consensus::apply::sessions::keys::Keys;
 use crate::consensus::apply::sessions::keys::growth::Usage;
@@ -14,6 +16,10 @@ impl Sessions {
     /// The same for the time until which three quarters of the room are taken.
     pub(crate) fn keys_scarce_until(&self) -> u64 {
         self.keys.as_ref().map_or(0, Keys::scarce_until)
+    }
+
+    pub(crate) fn key_limits(&self) -> Option<KeyLimits> {
+        self.keys.as_ref().map(Keys::limits)
     }
 
     /// Returns the state of the table of keys, if its size may have to change.
