@@ -5,6 +5,7 @@ pub use crate::consensus::apply::recovery::{applied_in, version_in};
 pub use crate::node::NodeInternals;
 pub use crate::node::program::checksum as program_checksum;
 pub use crate::runtime::applying::outside_apply;
+pub use crate::state_machine::MachineInternals;
 pub use crate::typed::protocol::types_of;
 pub use crate::typed::queries::answer_with;
 pub use crate::types::level::Level;

@@ -198,47 +198,61 @@ pub trait OnDiskStateMachine: Send + 'static {
         None
     }
 
-    /// Receives the place for failures that do not stop the node. Called once, before the start.
+    /// Returns the further calls that this project's own stores answer.
     #[doc(hidden)]
+    fn internal(&mut self) -> &mut dyn MachineInternals {
+        // A value without a size takes no memory.
+        Box::leak(Box::new(NoInternals))
+    }
+}
+
+/// What the engine asks of this project's own stores. It is no part of the stable API.
+#[doc(hidden)]
+pub trait MachineInternals {
+    /// Receives the place for failures that do not stop the node. Called once, before the start.
     fn report_to(&mut self, _errors: TaskErrors) {}
 
     /// Runs the pending migrations, undoes them, and returns why they must not enter the log.
-    #[doc(hidden)]
     fn rehearse(&mut self) -> Option<Obstacle> {
         None
     }
 
-    /// Describes a typed machine.
-    #[doc(hidden)]
+    /// Describes a typed machine, in place of its [`Declaration`].
     fn typed_support(&self) -> Option<Arc<TypedSupport>> {
-        self.declaration().map(|declared| declared.support)
+        None
     }
 
     /// Returns the records of a state that this build cannot use, and which `records` leaves out.
-    #[doc(hidden)]
-    fn unusable_records(&self) -> Option<Vec<KeyValue>> {
+    fn unusable_records(&mut self) -> Option<Vec<KeyValue>> {
         None
     }
 
     /// Makes all later changes of a typed machine provisional, including a `reset`. They are undone
     /// if the machine is dropped before `pass_trial`.
-    #[doc(hidden)]
     fn begin_trial(&mut self) -> Result<(), MachineError> {
         Ok(())
     }
 
     /// Keeps the changes since `begin_trial`, if that was called.
-    #[doc(hidden)]
     fn pass_trial(&mut self) -> Result<(), MachineError> {
         Ok(())
     }
 
     /// Returns checksums of the whole state: one from before the last `apply`, and one after each
     /// of its entries. After a start or a restore, there is only that of the present state.
-    #[doc(hidden)]
-    fn state_checksums(&self) -> Vec<u64> {
+    fn state_checksums(&mut self) -> Vec<u64> {
         Vec::new()
     }
+}
+
+/// Answers for a store that the application has written.
+struct NoInternals;
+
+impl MachineInternals for NoInternals {}
+
+/// Describes a machine if it is typed.
+pub(crate) fn typed_support(machine: &mut dyn OnDiskStateMachine) -> Option<Arc<TypedSupport>> {
+    machine.internal().typed_support().or_else(|| Some(machine.declaration()?.support))
 }
 
 /// The commands, replies and version of a store of your own, which

@@ -16,7 +16,7 @@ use raft_core::command::codec::{Undecodable, Unencodable};
 use raft_core::command::schema::Types;
 use raft_core::error::MachineError;
 use raft_core::internal::{
-    ConcurrentQueries, TypedSupport, answer_with, applied_in, outside_apply,
+    ConcurrentQueries, MachineInternals, TypedSupport, answer_with, applied_in, outside_apply,
 };
 use raft_core::leader::WakeUp;
 use raft_core::query::QueryTypes;
@@ -315,34 +315,6 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
         self.opened()?.with_file(File::has_rows)
     }
 
-    fn unusable_records(&self) -> Option<AllRecords> {
-        self.reader.with_file(|file| Ok(file.unusable_records())).ok()?
-    }
-
-    fn begin_trial(&mut self) -> Result<(), MachineError> {
-        self.opened()?.with_file(File::set_savepoint)
-    }
-
-    fn pass_trial(&mut self) -> Result<(), MachineError> {
-        self.opened()?.with_file(|file| Ok(file.take_savepoint()))?;
-        if self.is_aside {
-            let path = self.path(FILE_NAME)?;
-            self.disk().rename(&self.path(TRIAL_FILE_NAME)?, &path)?;
-            self.is_aside = false;
-            self.disk().sync_dir(path.parent().unwrap_or(&path))?;
-        }
-        Ok(())
-    }
-
-    fn typed_support(&self) -> Option<Arc<TypedSupport>> {
-        Some(Arc::clone(self.support()))
-    }
-
-    fn state_checksums(&self) -> Vec<u64> {
-        let present = |file: &File| Ok(total(file.sums().iter().map(|table| table.sum)));
-        self.checksums.clone().unwrap_or_else(|| Vec::from_iter(self.reader.with_file(present)))
-    }
-
     fn declaration(&self) -> Option<Declaration> {
         Some(Declaration::of::<Self>(M::VERSION).with_types(types_of::<M>()))
     }
@@ -380,6 +352,40 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
         let answer = self.support().queries.as_ref().ok_or_else(unsupported)?;
         self.opened()?;
         Ok(answer(query).ok_or_else(unbound)?.map_err(MachineError::new)?.value)
+    }
+
+    fn internal(&mut self) -> &mut dyn MachineInternals {
+        self
+    }
+}
+
+impl<M: RedbMachine> MachineInternals for Store<M> {
+    fn typed_support(&self) -> Option<Arc<TypedSupport>> {
+        Some(Arc::clone(self.support()))
+    }
+
+    fn unusable_records(&mut self) -> Option<AllRecords> {
+        self.reader.with_file(|file| Ok(file.unusable_records())).ok()?
+    }
+
+    fn begin_trial(&mut self) -> Result<(), MachineError> {
+        self.opened()?.with_file(File::set_savepoint)
+    }
+
+    fn pass_trial(&mut self) -> Result<(), MachineError> {
+        self.opened()?.with_file(|file| Ok(file.take_savepoint()))?;
+        if self.is_aside {
+            let path = self.path(FILE_NAME)?;
+            self.disk().rename(&self.path(TRIAL_FILE_NAME)?, &path)?;
+            self.is_aside = false;
+            self.disk().sync_dir(path.parent().unwrap_or(&path))?;
+        }
+        Ok(())
+    }
+
+    fn state_checksums(&mut self) -> Vec<u64> {
+        let present = |file: &File| Ok(total(file.sums().iter().map(|table| table.sum)));
+        self.checksums.clone().unwrap_or_else(|| Vec::from_iter(self.reader.with_file(present)))
     }
 }
 

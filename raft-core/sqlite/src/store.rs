@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use raft_core::command::{Protocol, codec};
-use raft_core::internal::{MIGRATION_TASK, Obstacle, version_in};
+use raft_core::internal::{MIGRATION_TASK, MachineInternals, Obstacle, version_in};
 use raft_core::leader::WakeUp;
 use raft_core::metric::TaskErrors;
 use raft_core::state_machine::{
@@ -291,6 +291,28 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
         Ok(Some(WakeUp::new(0, command.with_version(version)).at_most_every(pause).migrating()))
     }
 
+    fn frees_space(&self) -> Option<FreesSpace> {
+        Some(|version, bytes| {
+            let input = Store::<M>::decode_command(version, bytes);
+            input.is_ok_and(|input| input.command().is_some_and(M::frees_space))
+        })
+    }
+
+    fn disk(&self) -> Option<StoreDisk> {
+        Some(self.shared.disk.clone())
+    }
+
+    fn internal(&mut self) -> &mut dyn MachineInternals {
+        self
+    }
+}
+
+impl<M: SqliteMachine> MachineInternals for Store<M> {
+    fn report_to(&mut self, errors: TaskErrors) {
+        errors.clear(MIGRATION_TASK);
+        let _ = self.shared.errors.set(errors);
+    }
+
     fn rehearse(&mut self) -> Option<Obstacle> {
         let State { position, migrated, .. } = self.state();
         let is_pending = migrated.number < self.file.definition.version();
@@ -306,22 +328,6 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
             self.report();
         }
         self.obstacle()
-    }
-
-    fn frees_space(&self) -> Option<FreesSpace> {
-        Some(|version, bytes| {
-            let input = Store::<M>::decode_command(version, bytes);
-            input.is_ok_and(|input| input.command().is_some_and(M::frees_space))
-        })
-    }
-
-    fn disk(&self) -> Option<StoreDisk> {
-        Some(self.shared.disk.clone())
-    }
-
-    fn report_to(&mut self, errors: TaskErrors) {
-        errors.clear(MIGRATION_TASK);
-        let _ = self.shared.errors.set(errors);
     }
 }
 

@@ -172,7 +172,7 @@ impl Applier {
 
     /// Takes the checksum of a state that no command has changed since it was opened or restored.
     pub(crate) async fn read_state_checksum(&mut self) {
-        let state = self.machine.run(|machine| machine.state_checksums().pop()).await;
+        let state = self.machine.run(|machine| machine.internal().state_checksums().pop()).await;
         self.progress.history.set_first_state(state.ok().flatten());
     }
 

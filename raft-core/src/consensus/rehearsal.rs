@@ -32,7 +32,8 @@ impl Rehearsal {
         };
 
         // The migrations may need tables that an empty member has yet to receive.
-        let rehearsed = machine.run(|it| it.holds_data().unwrap_or(false).then(|| it.rehearse()));
+        let rehearsed =
+            machine.run(|it| it.holds_data().unwrap_or(false).then(|| it.internal().rehearse()));
         match rehearsed.await.map_err(stopped)?.flatten() {
             Some(Obstacle::Differs(why)) => Err(StartError::Migration(why)),
             Some(Obstacle::Fails { version, why }) if version > previous_version => {

@@ -56,7 +56,11 @@ impl Replay {
         });
         let replay = replay.await;
         if replay.check.as_ref().is_some_and(|check| needs_trial(check, 0)) {
-            replay.machine.run(|machine| machine.begin_trial()).await.map_err(stopped)??;
+            replay
+                .machine
+                .run(|machine| machine.internal().begin_trial())
+                .await
+                .map_err(stopped)??;
         }
         Ok(replay)
     }
@@ -78,7 +82,10 @@ impl Replay {
             let from = applied.map_or(0, |applied| applied.index + 1);
 
             if !needs_trial(&check, from) {
-                self.machine.run(|machine| machine.pass_trial()).await.map_err(stopped)??;
+                self.machine
+                    .run(|machine| machine.internal().pass_trial())
+                    .await
+                    .map_err(stopped)??;
             }
 
             if let Err(error) = apply(applier, log.clone(), from, check).await {
@@ -87,7 +94,10 @@ impl Replay {
                 }
                 return Err(not_started(&error, fatal_error.cause()));
             }
-            self.machine.run(|machine| machine.pass_trial()).await.map_err(stopped)??;
+            self.machine
+                .run(|machine| machine.internal().pass_trial())
+                .await
+                .map_err(stopped)??;
         }
 
         // The old replies go last. After a crash before this, the next start compares again.

@@ -114,7 +114,7 @@ impl NodeInternals<'_> {
     /// Runs the store's pending migrations and undoes them. Fails with the reason why they must not
     /// enter the log.
     pub async fn rehearse_migrations(self) -> Result<(), String> {
-        let rehearsed = self.running.machine.run(|machine| machine.rehearse()).await;
+        let rehearsed = self.running.machine.run(|machine| machine.internal().rehearse()).await;
         match rehearsed.map_err(|error| error.to_string())? {
             Some(obstacle) => Err(obstacle.to_string()),
             None => Ok(()),

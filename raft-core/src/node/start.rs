@@ -87,7 +87,7 @@ pub(crate) async fn start(
     let starting = Starting { config, accepted, environment, storage, tasks, retirement };
     let members = starting.member_client()?;
 
-    machine.report_to(starting.storage.observer.task_errors.clone());
+    machine.internal().report_to(starting.storage.observer.task_errors.clone());
     let query_types = machine.query_types();
     let owner = Arc::clone(&members.registry);
     let (machine, wake_ups) = Attached::new(machine, move || owner.identity().lineage_id());

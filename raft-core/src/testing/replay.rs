@@ -13,6 +13,7 @@ use raft_core_wire::command::Command;
 use raft_core_wire::position::Position;
 use raft_core_wire::schema::Checksum;
 
+use crate::state_machine::typed_support;
 use crate::state_machine::{Entry, OnDiskStateMachine};
 use crate::typed::adapter::Adapter;
 use crate::typed::protocol::{Protocol, encode};
@@ -48,9 +49,9 @@ pub fn assert_replay_of<P: Protocol, M: OnDiskStateMachine>(
 ) {
     let check = || -> Result<()> {
         let directory = tempfile::tempdir()?;
-        let machine = open(&directory.path().join("replayed"));
+        let mut machine = open(&directory.path().join("replayed"));
         let recorded = open(&directory.path().join("recorded"));
-        let typed = machine.typed_support().ok_or("the state machine is not typed")?;
+        let typed = typed_support(&mut machine).ok_or("the state machine is not typed")?;
         let commands = commands.iter().map(|it| Ok(encode::<P>(&typed.command_variants, it)?));
         let commands = commands.collect::<Result<Vec<_>>>()?;
         Replay { machine, recorded, typed, applied: Vec::new() }.update(path, &commands)

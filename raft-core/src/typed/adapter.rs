@@ -15,6 +15,7 @@ use raft_core_wire::schema::QueryTypes;
 use raft_core_wire::typed_reply::TypedReply;
 
 use crate::consensus::apply::recovery::applied_in;
+use crate::state_machine::MachineInternals;
 use crate::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
@@ -138,10 +139,6 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
         seen.ok_or_else(|| MachineError::new("the state cannot be read"))?.value
     }
 
-    fn typed_support(&self) -> Option<Arc<TypedSupport>> {
-        Some(Arc::clone(&self.support))
-    }
-
     fn frees_space(&self) -> Option<FreesSpace> {
         Some(|version, bytes| M::decode_command(version, bytes).is_ok_and(|it| M::frees_space(&it)))
     }
@@ -201,6 +198,16 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
         self.state.writer().replace(M::default(), Position::default());
         self.records.clear();
         Ok(())
+    }
+
+    fn internal(&mut self) -> &mut dyn MachineInternals {
+        self
+    }
+}
+
+impl<M: StateMachine> MachineInternals for Adapter<M> {
+    fn typed_support(&self) -> Option<Arc<TypedSupport>> {
+        Some(Arc::clone(&self.support))
     }
 }
 

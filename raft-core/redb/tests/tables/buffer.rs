@@ -141,7 +141,7 @@ fn buffers_of_all_sizes_give_the_same_rows_replies_checksums_and_images() {
                 compare(&maps.falling, Falling, &before, &mut random)
             });
             read.unwrap();
-            assert_eq!(buffered.state_checksums(), plain.state_checksums());
+            assert_eq!(buffered.internal().state_checksums(), plain.internal().state_checksums());
             assert_eq!(buffered.records().unwrap(), plain.records().unwrap());
             match random.below(40) {
                 0 | 1 => snapshots.push((buffered.snapshot().unwrap(), image(&mut plain))),
@@ -218,5 +218,8 @@ fn only_a_start_after_a_clean_stop_decodes_no_row() {
     apply(&mut open(stopped.path(), 0), &[1_u8, 2, 3, 2]).unwrap();
     let store = open(stopped.path(), 0);
     std::fs::copy(stopped.path().join("tables.redb"), killed.path().join("tables.redb")).unwrap();
-    assert_eq!(open(killed.path(), 2).state_checksums(), store.state_checksums());
+    assert_eq!(
+        open(killed.path(), 2).internal().state_checksums(),
+        store.internal().state_checksums()
+    );
 }

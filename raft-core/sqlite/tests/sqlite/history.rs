@@ -82,10 +82,10 @@ fn old_migrations_have_no_hash_and_pass() {
 fn a_member_that_receives_another_history_reports_it_and_proposes_no_migration() {
     let mut member = Member::<Inserted>::within(&temp_dir());
     let errors = TaskErrors::default();
-    member.store.report_to(errors.clone());
+    member.store.internal().report_to(errors.clone());
     member.store.restore(&mut &released(migration).image()[..], &[]).unwrap();
 
-    let why = member.store.rehearse().unwrap().to_string();
+    let why = member.store.internal().rehearse().unwrap().to_string();
     assert!(why.contains("has that one as number 3"), "{why}");
     assert_eq!(errors.all()["migration"], Some(why));
     assert_fails(Store::<Inserted>::open(&member.path), "has that one as number 3");
@@ -112,7 +112,7 @@ fn files_and_images_keep_the_first_format_until_a_new_migration_has_run() {
     let mut member = Member::<Appended>::within(&temp_dir());
     member.store.restore(&mut &old[..], &[]).unwrap();
 
-    assert_eq!(member.store.rehearse(), None);
+    assert_eq!(member.store.internal().rehearse(), None);
     assert_ne!(member.step(migration(3, "not sql")), Err(Rejected::Migrated));
     member = member.restart();
     assert_eq!(formats(&mut member), "1 1");

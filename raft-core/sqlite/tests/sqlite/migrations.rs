@@ -161,7 +161,7 @@ fn the_usual_forms_of_migrations_run_as_in_plain_sqlite_and_leave_no_setting_beh
 fn a_refusal_names_its_statement_and_line() {
     let mut member = Member::with_old(FAMILY);
     let errors = TaskErrors::default();
-    member.store.report_to(errors.clone());
+    member.store.internal().report_to(errors.clone());
 
     let refused = [
         ("ATTACH ':memory:' AS other", "another database"),

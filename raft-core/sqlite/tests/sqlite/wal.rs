@@ -132,7 +132,7 @@ fn the_wal_of_an_idle_node_shrinks() {
 fn a_read_that_stays_open_is_reported_until_it_ends() {
     let mut member = Member::with(SCHEMA);
     let errors = TaskErrors::default();
-    member.store.report_to(errors.clone());
+    member.store.internal().report_to(errors.clone());
     let reader = member.outside();
     reader.execute_batch("BEGIN").unwrap();
     read_slowly(&reader, 0).unwrap();

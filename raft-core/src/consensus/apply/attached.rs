@@ -15,6 +15,7 @@ use crate::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader,
     SnapshotWriter, StoreDisk,
 };
+use crate::state_machine::{MachineInternals, typed_support};
 use crate::types::obstacle::Obstacle;
 use crate::types::timers::WakeUp;
 use crate::types::typed_support::{FreesSpace, TypedSupport};
@@ -39,12 +40,12 @@ where
 {
     /// Wraps a machine. `lineage` returns the lineage id, which is all zeros while it is unknown.
     pub(crate) fn new(
-        machine: Box<dyn OnDiskStateMachine>,
+        mut machine: Box<dyn OnDiskStateMachine>,
         lineage: L,
     ) -> (Attached<L>, watch::Receiver<Option<WakeUp>>) {
         let (wake_ups, receiver) = watch::channel(None);
         let attached = Attached {
-            typed: machine.typed_support(),
+            typed: typed_support(&mut *machine),
             machine,
             lineage,
             is_notified: false,
@@ -133,33 +134,8 @@ where
         self.machine.declaration()
     }
 
-    fn unusable_records(&self) -> Option<Vec<(Vec<u8>, Vec<u8>)>> {
-        self.machine.unusable_records()
-    }
-
-    fn begin_trial(&mut self) -> Result<(), MachineError> {
-        self.marks_writes = self.typed.as_ref().is_some_and(|typed| typed.is_own_store);
-        self.machine.begin_trial()
-    }
-
-    fn pass_trial(&mut self) -> Result<(), MachineError> {
-        self.marks_writes = false;
-        if std::mem::take(&mut self.is_marked) {
-            self.machine.apply(&[], &|_| vec![trial::unmark()])?;
-        }
-        self.machine.pass_trial()
-    }
-
     fn answer_query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
         self.machine.answer_query(query)
-    }
-
-    fn typed_support(&self) -> Option<Arc<TypedSupport>> {
-        self.typed.clone()
-    }
-
-    fn state_checksums(&self) -> Vec<u64> {
-        self.machine.state_checksums()
     }
 
     fn frees_space(&self) -> Option<FreesSpace> {
@@ -168,10 +144,6 @@ where
 
     fn disk(&self) -> Option<StoreDisk> {
         self.machine.disk()
-    }
-
-    fn rehearse(&mut self) -> Option<Obstacle> {
-        self.machine.rehearse()
     }
 
     fn is_volatile(&self) -> bool {
@@ -185,5 +157,40 @@ where
     fn applies_inline(&self) -> bool {
         // The first batch includes `belongs_to`, which may block.
         self.is_notified && self.machine.applies_inline()
+    }
+
+    fn internal(&mut self) -> &mut dyn MachineInternals {
+        self
+    }
+}
+
+impl<L> MachineInternals for Attached<L> {
+    fn rehearse(&mut self) -> Option<Obstacle> {
+        self.machine.internal().rehearse()
+    }
+
+    fn typed_support(&self) -> Option<Arc<TypedSupport>> {
+        self.typed.clone()
+    }
+
+    fn unusable_records(&mut self) -> Option<Vec<(Vec<u8>, Vec<u8>)>> {
+        self.machine.internal().unusable_records()
+    }
+
+    fn begin_trial(&mut self) -> Result<(), MachineError> {
+        self.marks_writes = self.typed.as_ref().is_some_and(|typed| typed.is_own_store);
+        self.machine.internal().begin_trial()
+    }
+
+    fn pass_trial(&mut self) -> Result<(), MachineError> {
+        self.marks_writes = false;
+        if std::mem::take(&mut self.is_marked) {
+            self.machine.apply(&[], &|_| vec![trial::unmark()])?;
+        }
+        self.machine.internal().pass_trial()
+    }
+
+    fn state_checksums(&mut self) -> Vec<u64> {
+        self.machine.internal().state_checksums()
     }
 }

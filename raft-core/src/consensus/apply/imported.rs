@@ -15,6 +15,7 @@ use crate::consensus::apply::engine_records::EngineState;
 use crate::consensus::apply::snapshot_build::describe;
 use crate::consensus::types::log_id;
 use crate::error::StartError;
+use crate::state_machine::typed_support;
 use crate::state_machine::{MachineError, OnDiskStateMachine, SnapshotWriter};
 use crate::storage::snapshot::file::SnapshotFile;
 
@@ -63,7 +64,7 @@ pub(super) fn is_source(
     let is_import =
         snapshot.meta.id.strip_prefix("restored-").is_some_and(|id| id.starts_with(MARK));
     // A state in memory and tables are filled from a source, and never are one.
-    let is_filled = machine.typed_support().is_some_and(|typed| !typed.is_own_store);
+    let is_filled = typed_support(machine).is_some_and(|typed| !typed.is_own_store);
     if !is_import || is_filled || !machine.holds_data()? {
         return Ok(false);
     }

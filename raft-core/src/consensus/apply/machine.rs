@@ -20,6 +20,7 @@ use crate::consensus::apply::preload::Preload;
 use crate::runtime::applying::{catching, install_panic_hook};
 use crate::runtime::blocking::{is_simulated, spawn_blocking};
 use crate::runtime::fatal_error::FatalError;
+use crate::state_machine::typed_support;
 use crate::state_machine::{KeyValue, MachineError, OnDiskStateMachine, SnapshotWriter, StoreDisk};
 use crate::types::typed_support::{FreesSpace, TypedSupport};
 
@@ -83,11 +84,11 @@ impl fmt::Debug for Machine {
 impl Machine {
     /// Moves a machine to its own thread. Fails if no thread can be created.
     pub(crate) fn start(
-        machine: impl OnDiskStateMachine,
+        mut machine: impl OnDiskStateMachine,
         fatal_error: FatalError,
     ) -> io::Result<Machine> {
         install_panic_hook();
-        let typed = machine.typed_support();
+        let typed = typed_support(&mut machine);
         let frees_space = machine.frees_space();
         let disk = machine.disk();
         let (jobs, mut waiting) = mpsc::channel::<Job>(JOBS);

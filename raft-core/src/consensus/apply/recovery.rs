@@ -135,7 +135,8 @@ pub(crate) async fn recover(
     let kind = machine.run(|machine| (machine.is_volatile(), machine.paces_snapshots()));
     let (is_volatile, is_paced) = kind.await.map_err(stopped)?;
     let stored = EngineState::read(&records);
-    let unusable = machine.run(|machine| machine.unusable_records()).await.map_err(stopped)?;
+    let unusable =
+        machine.run(|machine| machine.internal().unusable_records()).await.map_err(stopped)?;
     let found = EngineRecords::read(unusable.as_ref().unwrap_or(&records)).unwrap_or_default();
     let kept = KeptStore::of(&found);
 

@@ -101,7 +101,7 @@ impl Transaction {
             decided: self.decided,
             sessions: self.sessions,
             replies,
-            states: machine.state_checksums(),
+            states: machine.internal().state_checksums(),
         })
     }
 

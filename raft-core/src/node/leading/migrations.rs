@@ -127,7 +127,7 @@ impl Migrations {
     /// Returns the pause before another rehearsal.
     async fn rehearse(&self) -> Result<Duration, Hindrance> {
         let began = Instant::now();
-        let rehearsed = self.machine.run(|machine| machine.rehearse()).await;
+        let rehearsed = self.machine.run(|machine| machine.internal().rehearse()).await;
         let pause = began.elapsed() * PAUSE_FACTOR;
         match rehearsed.map_err(Hindrance::new)? {
             Some(obstacle) => Err(Hindrance { pause, ..Hindrance::new(obstacle) }),

@@ -18,6 +18,7 @@ use crate::node::environment::Environment;
 use crate::runtime::blocking::is_simulated;
 use crate::runtime::random::RandomSource;
 use crate::state_machine::OnDiskStateMachine;
+use crate::state_machine::typed_support;
 use crate::storage::log_opener::{LogOpener, WalOpener};
 use crate::testing::cluster::host::{Adjust, PORT, TestHost};
 use crate::testing::cluster::{Cluster, Launch, Shared};
@@ -221,8 +222,8 @@ impl ClusterPlan {
         let apply_times: BTreeMap<_, _> =
             hosts.iter().map(|(id, host)| (*id, host.apply_time.subscribe())).collect();
         let launch: Launch = Box::new(move |id, directory, mut config, environment| {
-            let machine = open(id, directory, &environment.disk);
-            if let (Some(typed), 1) = (machine.typed_support(), config.readable_version) {
+            let mut machine = open(id, directory, &environment.disk);
+            if let (Some(typed), 1) = (typed_support(&mut machine), config.readable_version) {
                 config.readable_version = typed.version;
             }
             let apply_time = apply_times.get(&id).cloned();

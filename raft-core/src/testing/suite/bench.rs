@@ -9,6 +9,7 @@ use bytes::Bytes;
 use raft_core_base::disk::sim::Random;
 use tempfile::TempDir;
 
+use crate::state_machine::typed_support;
 use crate::state_machine::{Entry, OnDiskStateMachine, Records, SnapshotWriter};
 use crate::testing::suite::batch::{Batch, StoredRecords};
 use crate::testing::suite::equivalents::Equivalents;
@@ -60,7 +61,7 @@ impl<'a> Bench<'a> {
     pub(super) fn fresh(&mut self) -> Result<Subject, String> {
         let mut subject = self.unopened()?;
         self.reopen(&mut subject);
-        let _ = self.equivalents.typed.set(subject.machine()?.typed_support());
+        let _ = self.equivalents.typed.set(typed_support(subject.machine()?));
         Ok(subject)
     }
 
@@ -131,7 +132,7 @@ impl Subject {
     /// Does what the engine does before the first command of a new cluster. It can be repeated.
     fn enable_strict_mode(&mut self, before: &Batch) -> Result<(), String> {
         let machine = self.machine()?;
-        let has_it = machine.typed_support().is_some_and(|typed| typed.has_strict_mode);
+        let has_it = typed_support(machine).is_some_and(|typed| typed.has_strict_mode);
         let Some(first) = before.entries.first().filter(|_| has_it) else { return Ok(()) };
         let entry = Entry { enables_strict_mode: true, ..first.clone() };
         machine.apply(&[entry], &|_| Vec::new()).map(drop).map_err(|error| error.to_string())

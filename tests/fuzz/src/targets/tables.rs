@@ -45,9 +45,9 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     let is_strict = image.starts_with(b"tab\x02");
     let read = store.reader().read(|it| check(&it.plain, true).and(check(&it.ranked, is_strict)));
     assert!(read.is_ok(), "accepted rows cannot be read: {:?}", read.err());
-    let once = (export(&mut store), store.state_checksums());
+    let once = (export(&mut store), store.internal().state_checksums());
     store.restore(&mut once.0.as_slice(), &[]).expect("an image of a state is accepted");
-    assert!((export(&mut store), store.state_checksums()) == once, "an image changes on its way");
+    assert!((export(&mut store), store.internal().state_checksums()) == once, "an image changes on its way");
     true
 }
 

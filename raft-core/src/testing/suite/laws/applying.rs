@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::runtime::tasks::panic_text;
+use crate::state_machine::typed_support;
 use crate::testing::schema::check_storable;
 use crate::testing::suite::batch::{Batch, StoredRecords};
 use crate::testing::suite::bench::{Bench, same, same_images, same_records, same_replies};
@@ -48,7 +49,7 @@ pub(super) fn types(bench: &mut Bench<'_>) -> Result<(), String> {
     let mut subject = bench.fresh()?;
     subject.machine()?.declaration().map_or(Ok(()), |it| check_storable(it.types()))?;
     let _ = bench.batches.iter().try_for_each(|batch| subject.apply(batch).map(drop));
-    let flaw = subject.machine()?.typed_support().and_then(|typed| typed.flaw.get().cloned());
+    let flaw = typed_support(subject.machine()?).and_then(|typed| typed.flaw.get().cloned());
     flaw.map_or(Ok(()), Err)
 }
 
