@@ -19,7 +19,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use futures_util::{StreamExt, stream};
-use maud::Markup;
+use maud::Html;
 use serde_json::json;
 use telegraph_interface::CommandError;
 use telegraph_interface::commands::Request;
@@ -119,7 +119,7 @@ fn router(app: Arc<App>) -> Router {
         .with_state(app)
 }
 
-async fn root(State(app): State<Arc<App>>, visitor: Extension<Visitor>) -> Outcome<Markup> {
+async fn root(State(app): State<Arc<App>>, visitor: Extension<Visitor>) -> Outcome<Html> {
     Ok(match visitor.open() {
         Some(it) => view::open(&app, &it, visitor.lock_after().as_millis()).await?,
         None => view::remote::locked(&app.current()),

@@ -23,7 +23,7 @@ use axum::extract::{FromRequest, Path, Query, Request, State};
 use axum::http::Method;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use telegraph_interface::opening::recovery::recovery_command;
@@ -78,7 +78,7 @@ impl<S: Send + Sync> FromRequest<S> for Parameters {
     }
 }
 
-pub(super) async fn root(State(app): State<Arc<App>>, it: Parameters) -> Outcome<Markup> {
+pub(super) async fn root(State(app): State<Arc<App>>, it: Parameters) -> Outcome<Html> {
     if let Some(link) = take_over(&app.profile) {
         app.set_invitation(Some(link));
     }
@@ -90,7 +90,7 @@ pub(super) async fn root(State(app): State<Arc<App>>, it: Parameters) -> Outcome
 }
 
 /// Returns the unlocked page. A new recovery code takes its place until the user confirms it.
-pub(super) async fn open(app: &App, online: &Online, lock_after_ms: u128) -> Outcome<Markup> {
+pub(super) async fn open(app: &App, online: &Online, lock_after_ms: u128) -> Outcome<Html> {
     Ok(match online.client.internal().kept_recovery_code().await? {
         Some(code) => {
             let command = recovery_command(&online.client, None).await;
@@ -169,7 +169,7 @@ pub(super) async fn dialog(
     Open(online): Open,
     Path(name): Path<String>,
     it: Parameters,
-) -> Outcome<Markup> {
+) -> Outcome<Html> {
     let message = || online.messenger.message(it.at.unwrap_or(0));
     Ok(match &*name {
         "begin" => contact::begin(&online).await?,

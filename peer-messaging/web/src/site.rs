@@ -4,7 +4,7 @@ use axum::Router;
 use axum::http::HeaderMap;
 use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 /// The last part keeps the page above a phone's keyboard.
 const VIEWPORT: &str = "width=device-width, initial-scale=1, interactive-widget=resizes-content";
@@ -67,7 +67,7 @@ fn is_by_user(headers: &HeaderMap) -> bool {
         && !headers.contains_key("sec-purpose")
 }
 
-fn render(document: &Document, is_by_user: bool, is_remote: bool) -> Markup {
+fn render(document: &Document, is_by_user: bool, is_remote: bool) -> Html {
     html! {
         (DOCTYPE)
         html lang=(document.language) translate="no" {

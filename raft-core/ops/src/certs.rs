@@ -12,7 +12,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use chrono::Datelike as _;
+use jiff::tz::TimeZone;
 use raft_core::Tls;
 use raft_core_base::disk::{Disk as _, RealDisk, text};
 use raft_core_wire::rpc::tls::CallerTls;
@@ -372,7 +372,11 @@ fn is_plain(name: &str, max_bytes: usize) -> bool {
 /// Sets the validity period. It begins yesterday, so that a slow clock accepts the certificate.
 fn valid_for(params: &mut CertificateParams, years: i32) {
     let yesterday = clock::utc(clock::unix_ms().saturating_sub(86_400_000));
-    let (year, month, day) = (yesterday.year(), yesterday.month() as u8, yesterday.day() as u8);
+    let yesterday = TimeZone::UTC.to_datetime(yesterday);
+    let year = i32::from(yesterday.year());
+    let month = yesterday.month().cast_unsigned();
+    let day = yesterday.day().cast_unsigned();
+
     params.not_before = rcgen::date_time_ymd(year, month, day);
     // Every month of every year has a 28th day.
     params.not_after = rcgen::date_time_ymd(year + years, month, day.min(28));

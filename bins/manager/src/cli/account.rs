@@ -3,8 +3,9 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use chrono::{DateTime, Local};
 use clap::{Args, Subcommand};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use raft_core_ops::internal::cli::duration;
 use raft_core_ops::internal::commands::target::Target;
 use serde_json::{Value, json};
@@ -195,8 +196,8 @@ fn state(account: &Account) -> &'static str {
 
 /// Converts a time in RFC 3339 to the zone of this machine. Any other text stays.
 fn local(text: &str) -> String {
-    let time = DateTime::parse_from_rfc3339(text).map(|it| it.with_timezone(&Local));
-    time.map_or_else(|_| text.to_owned(), |it| it.format("%FT%T%:z").to_string())
+    let time = text.parse().map(|it: Timestamp| it.to_zoned_datetime(TimeZone::system()));
+    time.map_or_else(|_| text.to_owned(), |it| it.strftime("%FT%T%:z").to_string())
 }
 
 fn last_seen(account: &Account) -> Option<&str> {

@@ -2,9 +2,11 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use chrono::{
-    DateTime, FixedOffset, Local, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone, Utc,
-};
+use jiff::Timestamp;
+use jiff::civil::{Date, DateTime};
+use jiff::fmt::strtime::BrokenDownTime;
+use jiff::fmt::temporal::DateTimeParser;
+use jiff::tz::TimeZone;
 use telegraph_sdk::internal::unix_ms as now;
 
 use crate::text::language::{Phrase, phrase, t};
@@ -24,7 +26,7 @@ const UNITS: [(&str, u32); 7] = [
 
 /// Formats a time with the specifiers of `strftime`.
 pub fn local(unix_ms: u64, format: &str) -> String {
-    moment(unix_ms).with_timezone(&Local).format(format).to_string()
+    moment(unix_ms).to_zoned_datetime(TimeZone::system()).strftime(format).to_string()
 }
 
 /// Returns date and time, such as `2026-11-23 21:08`.
@@ -44,14 +46,14 @@ pub(crate) fn precise(unix_ms: u64) -> String {
 
 /// Returns a time for a reply, which programs read too: `2026-11-23 21:08:05 UTC`.
 pub fn in_utc(unix_ms: u64) -> String {
-    moment(unix_ms).format("%F %T UTC").to_string()
+    moment(unix_ms).strftime("%F %T UTC").to_string()
 }
 
 /// Converts the time in a reply, from [`in_utc`] or in RFC 3339.
 pub(crate) fn localized(text: &str) -> Option<String> {
-    let time = DateTime::parse_from_rfc3339(text).map(|it| it.naive_utc());
-    let time = time.or_else(|_| NaiveDateTime::parse_from_str(text, "%F %T UTC")).ok()?;
-    Some(date_and_clock(time.and_utc().timestamp_millis().try_into().ok()?))
+    let in_utc = |_| TimeZone::UTC.to_timestamp(DateTime::strptime("%F %T UTC", text)?);
+    let time = text.parse::<Timestamp>().or_else(in_utc).ok()?;
+    Some(date_and_clock(time.as_millisecond().try_into().ok()?))
 }
 
 /// Makes dates without an offset local, for the rest of this process.
@@ -61,21 +63,24 @@ pub fn use_local_dates() {
 
 /// Explains a day that begins at midnight in UTC, unless it does so here, too.
 pub fn utc_note(unix_ms: u64) -> Option<String> {
-    let (day, when) = (moment(unix_ms), date_and_clock(unix_ms));
-    let date = format!("{}{}", day.format("%F"), local(unix_ms, "%:z"));
-    (day.time() == NaiveTime::MIN && !when.ends_with("00:00")).then(|| t!("since-utc", when, date))
+    let when = date_and_clock(unix_ms);
+    let date = format!("{}{}", moment(unix_ms).strftime("%F"), local(unix_ms, "%:z"));
+    let is_midnight = unix_ms.is_multiple_of(86_400_000);
+    (is_midnight && !when.ends_with("00:00")).then(|| t!("since-utc", when, date))
 }
 
 /// Returns the beginning of a day in milliseconds since 1970: `today`, `yesterday`, `2026-11-23`,
 /// or that with an offset such as `+09:00`.
 pub fn parse_date(text: &str) -> Result<u64, String> {
-    let (text, today) = (text.trim().to_lowercase(), Local::now().date_naive());
-    let start = match (text.as_str(), NaiveDate::parse_and_remainder(&text, "%F")) {
-        ("today" | "hoy", _) => start_of(today, &Local),
-        ("yesterday" | "ayer", _) => today.pred_opt().and_then(|day| start_of(day, &Local)),
-        (_, Ok((day, ""))) if HAS_LOCAL_DATES.load(Ordering::Relaxed) => start_of(day, &Local),
-        (_, Ok((day, rest))) => parse_offset(rest.trim()).and_then(|zone| start_of(day, &zone)),
-        _ => None,
+    let here = TimeZone::system();
+    let today = here.to_datetime(moment(now())).date();
+    let start = match text.trim().to_lowercase().as_str() {
+        "today" | "hoy" => start_of(today, here),
+        "yesterday" | "ayer" => today.yesterday().ok().and_then(|day| start_of(day, here)),
+        text => split_date(text).and_then(|(day, offset)| match offset.trim() {
+            "" if HAS_LOCAL_DATES.load(Ordering::Relaxed) => start_of(day, here),
+            offset => start_of(day, parse_offset(offset)?),
+        }),
     };
     start.ok_or_else(|| t!("not-a-date"))
 }
@@ -107,23 +112,27 @@ pub fn duration(seconds: u32) -> Option<String> {
     Some(format!("{}{unit}", seconds / size))
 }
 
-fn moment(unix_ms: u64) -> DateTime<Utc> {
+fn moment(unix_ms: u64) -> Timestamp {
     // A sender's clock may show anything. This is in the year 8307.
-    DateTime::from_timestamp_millis(unix_ms.min(200_000_000_000_000).cast_signed())
-        .unwrap_or_default()
+    Timestamp::from_millisecond(unix_ms.min(200_000_000_000_000).cast_signed()).unwrap_or_default()
 }
 
-fn parse_offset(text: &str) -> Option<FixedOffset> {
+/// Returns the date with which a text begins, and the rest.
+fn split_date(text: &str) -> Option<(Date, &str)> {
+    let (time, length) = BrokenDownTime::parse_prefix("%F", text).ok()?;
+    Some((time.to_date().ok()?, text.get(length..)?))
+}
+
+fn parse_offset(text: &str) -> Option<TimeZone> {
     let text = if matches!(text, "" | "z" | "utc") { "+00" } else { text };
-    let time = DateTime::parse_from_str(&format!("2000-01-01 00:00 {text}"), "%F %R %#z");
-    time.ok().map(|it| *it.offset())
+    let zone = DateTimeParser::new().parse_time_zone(text).ok()?;
+    let offset = zone.to_fixed_offset().ok()?;
+    (offset.seconds().abs() < 86_400).then_some(zone)
 }
 
 /// Returns the first moment of a day. In some zones, summer time skips its midnight.
-fn start_of(day: NaiveDate, zone: &impl TimeZone) -> Option<u64> {
-    let at = |hour| day.and_time(NaiveTime::MIN + TimeDelta::hours(hour));
-    let start = (0..3).find_map(|hour| zone.from_local_datetime(&at(hour)).earliest())?;
-    start.timestamp_millis().try_into().ok()
+fn start_of(day: Date, zone: TimeZone) -> Option<u64> {
+    day.to_zoned_datetime(zone).ok()?.timestamp().as_millisecond().try_into().ok()
 }
 
 #[cfg(test)]

@@ -115,7 +115,7 @@ fn client(is_local: bool) -> reqwest::Result<Client> {
 /// Parses the header `Retry-After`, which has seconds or a date.
 pub(super) fn parse_pause(text: &str) -> Option<Duration> {
     let pause = text.parse().ok().map(Duration::from_secs).or_else(|| {
-        let end_ms = chrono::DateTime::parse_from_rfc2822(text).ok()?.timestamp_millis();
+        let end_ms = jiff::fmt::rfc2822::parse(text).ok()?.timestamp().as_millisecond();
         u64::try_from(end_ms).ok()?.checked_sub(unix_ms()).map(Duration::from_millis)
     });
     pause.map(|it| it.min(LONGEST_PAUSE))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::{Extension, Json};
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use telegraph_interface::text::language::{phrase, t};
@@ -43,7 +43,7 @@ pub(super) async fn pair_browser(
     visitor: Extension<Visitor>,
     Open(online): Open,
     Json(form): Json<NewBrowser>,
-) -> Outcome<Markup> {
+) -> Outcome<Html> {
     confirm(&app, &visitor, online, &Password::new(&form.password.0)?).await?;
     let pairing = visitor
         .all

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::{Extension, Json};
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use telegraph_interface::CommandError;
@@ -32,7 +32,7 @@ pub(super) struct Form {
 }
 
 /// Answers a valid link with its form.
-pub(super) async fn form(State(app): State<Arc<App>>, visitor: Extension<Visitor>) -> Markup {
+pub(super) async fn form(State(app): State<Arc<App>>, visitor: Extension<Visitor>) -> Html {
     match visitor.browser.enrolment.is_some() && !Profile::has_account(&app.profile) {
         true => view::remote::enrolment(&visitor.browser.username),
         false => view::remote::pairing(),

@@ -1,6 +1,6 @@
 //! Dialogs about the user's own account and settings.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 use telegraph_interface::commands::files::automatic::count_unfetched;
 use telegraph_interface::response::reach::Reach;
@@ -16,7 +16,7 @@ use crate::view::widgets::{button, dialog, field, new_secret, submit, switch, ti
 /// Times until the lock that are offered, in seconds.
 const LOCK_TIMES: [u32; 5] = [60, 300, 900, 3600, 8 * 3600];
 
-pub(super) async fn settings(app: &App, online: &Online) -> Outcome<Markup> {
+pub(super) async fn settings(app: &App, online: &Online) -> Outcome<Html> {
     let (options, name) = (online.client.options(), online.messenger.display_name()?);
     let connection = connection(online).await;
     let choices = *app.choices.borrow();
@@ -50,7 +50,7 @@ pub(super) async fn settings(app: &App, online: &Online) -> Outcome<Markup> {
 }
 
 /// Returns the settings that the browser keeps.
-pub(super) fn preferences() -> Markup {
+pub(super) fn preferences() -> Html {
     let (system, normal) = (("system", t!("ui-system")), ("normal", t!("ui-normal")));
     let preferences = [
         (
@@ -94,7 +94,7 @@ pub(super) fn preferences() -> Markup {
     }
 }
 
-pub(super) fn lock_time(chosen: u32) -> Markup {
+pub(super) fn lock_time(chosen: u32) -> Html {
     let times = std::collections::BTreeSet::from_iter(LOCK_TIMES.into_iter().chain([chosen]));
     html! { label { (t!("ui-lock-after")) select name="lock_after" {
         @for seconds in times { @if let Some(typed) = duration(seconds) {
@@ -108,7 +108,7 @@ pub(super) fn lock_time(chosen: u32) -> Markup {
     } } }
 }
 
-async fn connection(online: &Online) -> Markup {
+async fn connection(online: &Online) -> Html {
     let reach = Reach::of(&online.client, &online.messenger).await;
     let warning = reach.warning(&online.client.internal().port_mapping().await);
     html! {
@@ -120,7 +120,7 @@ async fn connection(online: &Online) -> Markup {
     }
 }
 
-pub(super) async fn account(app: &App, online: &Online) -> Outcome<Markup> {
+pub(super) async fn account(app: &App, online: &Online) -> Outcome<Html> {
     let who = online.client.link().await?.username;
     let [logout, delete] = ["logout", "delete-account"].map(|it| json!({ "command": it }));
     Ok(dialog(
@@ -174,7 +174,7 @@ pub(super) async fn account(app: &App, online: &Online) -> Outcome<Markup> {
 }
 
 /// Returns the form for a new password. The script shows its hidden part when the key is shared.
-pub(super) fn password_form(note: Option<String>) -> Markup {
+pub(super) fn password_form(note: Option<String>) -> Html {
     html! { details #passwd name="account" {
         summary { (t!("ui-passwd")) }
         form .stack data-do="changePassword" data-unsure=(t!("error-password-unsure")) {
@@ -195,7 +195,7 @@ pub(super) fn password_form(note: Option<String>) -> Markup {
 }
 
 /// Returns the question before quitting, or nothing if no message or file would be held up.
-pub(super) async fn quit(app: &App, online: &Online) -> Outcome<Markup> {
+pub(super) async fn quit(app: &App, online: &Online) -> Outcome<Html> {
     let mut waiting = online.conversations().await?;
     waiting.retain(|it| it.pending > 0);
     let files = count_unfetched(&online.messenger).await?;
@@ -218,7 +218,7 @@ pub(super) async fn quit(app: &App, online: &Online) -> Outcome<Markup> {
     Ok(dialog(&t!("ui-quit-page"), content))
 }
 
-pub(super) async fn sessions(online: &Online) -> Outcome<Markup> {
+pub(super) async fn sessions(online: &Online) -> Outcome<Html> {
     let (sessions, account) =
         (online.client.sessions().await?, online.client.managers().account().await?);
     let revoke = |id: &str| json!({ "command": "revoke", "session_id": id });

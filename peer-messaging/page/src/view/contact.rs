@@ -1,6 +1,6 @@
 //! Dialogs about another user.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 use telegraph_interface::response::reach;
 use telegraph_interface::response::row::ConversationRow;
@@ -16,7 +16,7 @@ use crate::view::widgets::{button, decision, dialog, field, qr_code, submit, swi
 /// Lifetimes of messages that are offered, in seconds.
 const TIMERS: [u32; 6] = [0, 30, 300, 3600, 86_400, 604_800];
 
-pub(super) async fn begin(online: &Online) -> Outcome<Markup> {
+pub(super) async fn begin(online: &Online) -> Outcome<Html> {
     let link = online.client.link().await?.to_string();
     Ok(dialog(
         &t!("ui-begin"),
@@ -42,7 +42,7 @@ pub(super) async fn begin(online: &Online) -> Outcome<Markup> {
     ))
 }
 
-pub(super) async fn settings(online: &Online, whom: &str) -> Outcome<Markup> {
+pub(super) async fn settings(online: &Online, whom: &str) -> Outcome<Html> {
     let it = online.messenger.conversation(whom).await?;
     let with = ConversationRow::of(&online.messenger, &it);
     let path = reach::path(&online.messenger, &it.with);
@@ -93,7 +93,7 @@ pub(super) async fn settings(online: &Online, whom: &str) -> Outcome<Markup> {
     ))
 }
 
-pub(super) async fn verification(online: &Online, who: &str) -> Outcome<Markup> {
+pub(super) async fn verification(online: &Online, who: &str) -> Outcome<Html> {
     // For a name that is not stored, the next call would pin a key.
     online.messenger.conversation(who).await?;
     let (number, with) = online.messenger.safety_number(who).await?;

@@ -1,6 +1,6 @@
 //! Open conversation: its heading, its banners, and the messages of its timeline.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::language::t;
 use telegraph_interface::text::time::timer;
@@ -71,7 +71,7 @@ fn beginning(with: &ConversationRow) -> String {
     }
 }
 
-fn heading(online: &Online, with: &ConversationRow, path: Option<&str>) -> Markup {
+fn heading(online: &Online, with: &ConversationRow, path: Option<&str>) -> Html {
     let availability = online.availability(with);
     html! {
         (tool("back", &t!("ui-conversations")))
@@ -97,7 +97,7 @@ fn heading(online: &Online, with: &ConversationRow, path: Option<&str>) -> Marku
     }
 }
 
-fn standing(timeline: &Timeline) -> Markup {
+fn standing(timeline: &Timeline) -> Html {
     let with = &timeline.conversation;
     let (who, whom) = (title(with), with.whom());
     html! {

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use emojis::{Emoji, Group};
-use maud::{Markup, html};
+use maud::{Html, html};
 use peer_messaging::search::fold;
 use telegraph_interface::text::language::{Language, t};
 
@@ -32,7 +32,7 @@ fn table(text: &'static str) -> Words {
 }
 
 /// Returns the picker of a reaction to the message `at`, or else that of the composer.
-pub(super) fn picker(at: Option<u64>, tone: usize) -> Markup {
+pub(super) fn picker(at: Option<u64>, tone: usize) -> Html {
     let content = html! { div #picker .stack data-at=[at] {
         form .row data-do="firstEmoji" {
             input #emoji-query autocomplete="off" autofocus
@@ -54,7 +54,7 @@ pub(super) fn picker(at: Option<u64>, tone: usize) -> Markup {
 }
 
 /// Returns the emoji that match a query, or without one those of a group.
-pub(super) fn grid(query: &str, group: usize, tone: usize) -> Markup {
+pub(super) fn grid(query: &str, group: usize, tone: usize) -> Html {
     let found = match query.trim() {
         "" => offered().filter(|it| Some(it.group()) == Group::iter().nth(group)).collect(),
         query => search(query),

@@ -1,6 +1,6 @@
 //! Parts of the open page that stay. No update touches the composer.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use peer_messaging::MAX_TEXT_BYTES;
 use serde_json::json;
 use telegraph_interface::text::language::t;
@@ -13,8 +13,8 @@ use crate::view::widgets::{avatar, dialog, display_name, stage, submit, switch, 
 pub(super) async fn render(
     client: &Client,
     lock_after_ms: u128,
-    push_offer: Markup,
-) -> Result<Markup, ClientError> {
+    push_offer: Html,
+) -> Result<Html, ClientError> {
     let (own, key) = (
         client.link().await?.username,
         hex::encode(*client.internal().key_for("page-journal").await?),
@@ -59,7 +59,7 @@ pub(super) async fn render(
     })
 }
 
-fn offer() -> Markup {
+fn offer() -> Html {
     html! { div #offer .banner.row hidden data-denied=(t!("ui-denied")) {
         p { (t!("ui-offer")) }
         button .primary data-do="allow" { (t!("ui-offer-yes")) }
@@ -67,7 +67,7 @@ fn offer() -> Markup {
     } }
 }
 
-fn conversation() -> Markup {
+fn conversation() -> Html {
     html! { div #conversation hidden data-drop=(t!("ui-drop")) {
         div #heading .bar {}
         div #standing {}
@@ -94,7 +94,7 @@ fn conversation() -> Markup {
 }
 
 /// Returns what the script shows without asking the program.
-fn templates() -> Markup {
+fn templates() -> Html {
     html! { template #templates {
         li #new .divider.new { (t!("ui-new-messages")) }
         li .message.own { div .bubble {
@@ -113,7 +113,7 @@ fn templates() -> Markup {
     } }
 }
 
-pub(super) fn attach(who: &str) -> Markup {
+pub(super) fn attach(who: &str) -> Html {
     dialog(
         &t!("ui-attach-to", who),
         html! {

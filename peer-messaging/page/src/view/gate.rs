@@ -1,6 +1,6 @@
 //! Forms in front of the conversations.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 use telegraph_interface::text::language::{Language, t};
 use telegraph_sdk::client::invitation::ClusterLink;
@@ -11,7 +11,7 @@ use crate::app::{App, Stage};
 use crate::entry::Way;
 use crate::view::widgets::{field, new_secret, submit, switch};
 
-pub(super) fn form(app: &App, stage: &Stage, options: &Options, way: Option<Way>) -> Markup {
+pub(super) fn form(app: &App, stage: &Stage, options: &Options, way: Option<Way>) -> Html {
     let link = app.invitation();
     let owner = Profile::settings_of(&options.profile).and_then(|it| it.username);
     let ways: &[Way] = match (&owner, &stage.online) {
@@ -77,7 +77,7 @@ pub(super) fn form(app: &App, stage: &Stage, options: &Options, way: Option<Way>
 }
 
 /// Asks a browser without the credential for the password.
-pub(crate) fn returning(stage: &Stage, owner: &str) -> Markup {
+pub(crate) fn returning(stage: &Stage, owner: &str) -> Html {
     html! { form #return .stack data-do="comeBack" {
         @if let Some(why) = &stage.ending { p .banner role="alert" { (why) } }
         (own_name(owner))
@@ -88,21 +88,21 @@ pub(crate) fn returning(stage: &Stage, owner: &str) -> Markup {
     } }
 }
 
-fn own_name(owner: &str) -> Markup {
+fn own_name(owner: &str) -> Html {
     html! { label {
         (t!("ui-username"))
         input name="username" value=(owner) autocomplete="username" readonly;
     } }
 }
 
-fn other_language() -> Markup {
+fn other_language() -> Html {
     let is_english = Language::current() == Language::English;
     let (tag, language) = if is_english { ("es", "Español") } else { ("en", "English") };
     let body = json!({ "language": tag });
     html! { button .link lang=(tag) data-post="language" data-body=(body) { (language) } }
 }
 
-fn theft() -> Markup {
+fn theft() -> Html {
     html! { div .panel.stack role="group" aria-labelledby="theft" {
         b #theft { (t!("ui-theft")) }
         (switch(&t!("ui-theft-yes"), "new_key", false))
@@ -112,7 +112,7 @@ fn theft() -> Markup {
 }
 
 /// Says where the opened link leads, and takes one in its place.
-fn invitation(link: Option<&ClusterLink>) -> Markup {
+fn invitation(link: Option<&ClusterLink>) -> Html {
     html! { div #invited .panel.stack {
         @if let Some(link) = link {
             @if let Some(it) = link.inviter() { b { (t!("ui-invited", who = it.username)) } }
@@ -131,7 +131,7 @@ fn invitation(link: Option<&ClusterLink>) -> Markup {
 }
 
 /// Asks for what the flags have not said about the managers.
-fn managers(options: &Options) -> Markup {
+fn managers(options: &Options) -> Html {
     let is_lost = options.managers.is_empty() && options.dns.is_none() && options.sweep.is_none();
     html! {
         @if is_lost { (field(&t!("ui-manager"), "manager", "off")) }
@@ -140,7 +140,7 @@ fn managers(options: &Options) -> Markup {
     }
 }
 
-pub(super) fn recovery_code(code: &str, command: &str, lock_after_ms: u128) -> Markup {
+pub(super) fn recovery_code(code: &str, command: &str, lock_after_ms: u128) -> Html {
     html! { main .card data-lock-after=(lock_after_ms) {
         h1 { (t!("recovery-code")) }
         p { (t!("ui-code-note")) }

@@ -1,11 +1,11 @@
 //! Sheet of the stages of a message, and of the shortcuts in `assets/keys.js`.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use telegraph_interface::text::language::t;
 
 use crate::view::widgets::{dialog, stage};
 
-pub(super) fn render() -> Markup {
+pub(super) fn render() -> Html {
     let stages = [
         ("pending", t!("ui-means-pending")),
         ("sent", t!("ui-means-sent")),

@@ -1,6 +1,6 @@
 //! Invitation links: the dialog that makes one, and the banner of one that was opened.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::language::t;
@@ -12,7 +12,7 @@ use crate::failure::{Failure, Outcome};
 use crate::view::widgets::{dialog, field, qr_code, submit};
 
 /// Shows a link, or first asks for the operator's code if the managers want one.
-pub(super) async fn make(online: &Online, code: &str, address: &str) -> Outcome<Markup> {
+pub(super) async fn make(online: &Online, code: &str, address: &str) -> Outcome<Html> {
     let addresses: Vec<_> =
         address.split(',').filter(|it| !it.trim().is_empty()).map(String::from).collect();
     let made = online.client.invite(Some(Secret(code.into())), &addresses).await;
@@ -33,7 +33,7 @@ pub(super) async fn make(online: &Online, code: &str, address: &str) -> Outcome<
     Ok(dialog(&t!("ui-invite"), content))
 }
 
-fn link(invitation: &Invitation, code: &str, address: &str) -> Markup {
+fn link(invitation: &Invitation, code: &str, address: &str) -> Html {
     let line = format!("telegraph web {invitation}");
     html! {
         p { (t!("invite-advice")) }
@@ -59,7 +59,7 @@ fn link(invitation: &Invitation, code: &str, address: &str) -> Markup {
 }
 
 /// Asks the owner of an account before a link adds a contact to it.
-pub(super) fn banner(invitation: &Invitation, all: &[ConversationRow]) -> Markup {
+pub(super) fn banner(invitation: &Invitation, all: &[ConversationRow]) -> Html {
     let inviter = invitation.inviter();
     let id = inviter.public_key.account_id().to_string();
     let body = json!({ "whom": invitation.to_string() });

@@ -1,6 +1,6 @@
 //! Lists that lead to a conversation, and the warnings above all of them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use peer_messaging::search::Query;
 use serde_json::json;
 use telegraph_interface::response::keys::is_lasting;
@@ -17,7 +17,7 @@ use crate::view::widgets::{avatar, decision, dialog, names, next_try, presence, 
 const HITS: usize = 30;
 const REQUESTS: usize = 5;
 
-pub(super) fn conversations(online: &Online, all: &[ConversationRow]) -> Markup {
+pub(super) fn conversations(online: &Online, all: &[ConversationRow]) -> Html {
     let requests = all.iter().filter(|it| it.is_request()).take(REQUESTS);
     let listed: Vec<_> =
         requests.chain(all.iter().filter(|it| !it.is_request() && !it.is_put_away())).collect();
@@ -36,7 +36,7 @@ pub(crate) fn unread(all: &[ConversationRow]) -> u64 {
     all.iter().filter(|it| it.wants_attention()).map(ConversationRow::waiting).sum()
 }
 
-fn entry(online: &Online, it: &ConversationRow) -> Markup {
+fn entry(online: &Online, it: &ConversationRow) -> Html {
     let count = it.waiting();
     let summary = match (&it.draft, &it.last_message) {
         _ if it.is_request() => t!("note-request"),
@@ -69,7 +69,7 @@ fn entry(online: &Online, it: &ConversationRow) -> Markup {
 }
 
 /// Lists the users who are online and have no conversation yet.
-pub(super) fn people(online: &Online, all: &[ConversationRow], own: &str) -> Markup {
+pub(super) fn people(online: &Online, all: &[ConversationRow], own: &str) -> Html {
     let mut people = online.people();
     people.retain(|name| name != own && !all.iter().any(|it| it.whom() == name));
     html! { @if !people.is_empty() { div .current {
@@ -82,7 +82,7 @@ pub(super) fn people(online: &Online, all: &[ConversationRow], own: &str) -> Mar
     } } }
 }
 
-pub(super) fn warnings(online: &Online) -> Markup {
+pub(super) fn warnings(online: &Online) -> Html {
     html! {
         @if let Some(outage) = online.outage() {
             div #outage .banner.row.current {
@@ -105,7 +105,7 @@ pub(super) fn warnings(online: &Online) -> Markup {
     }
 }
 
-pub(super) fn others(online: &Online, all: &[ConversationRow]) -> Markup {
+pub(super) fn others(online: &Online, all: &[ConversationRow]) -> Html {
     let requests = all.iter().filter(|it| it.is_request()).skip(REQUESTS);
     dialog(
         &t!("ui-others"),
@@ -122,7 +122,7 @@ pub(super) fn others(online: &Online, all: &[ConversationRow]) -> Markup {
     )
 }
 
-pub(super) fn search(who: &str) -> Markup {
+pub(super) fn search(who: &str) -> Html {
     let title = if who.is_empty() { t!("ui-search") } else { t!("ui-search-with", who) };
     dialog(
         &title,
@@ -141,7 +141,7 @@ pub(super) async fn hits(
     whom: String,
     query: &str,
     before: Option<u64>,
-) -> Outcome<Markup> {
+) -> Outcome<Html> {
     if !query.contains(char::is_alphanumeric) && query.is_ascii() {
         return Ok(html! { div #hits { small role="status" {} } });
     }

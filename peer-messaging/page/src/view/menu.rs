@@ -1,6 +1,6 @@
 //! Menu at a message, and the dialogs that it leads to.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use peer_messaging::{Message, MessageId};
 use serde_json::{Value, json};
 use telegraph_interface::response::row::{ContentRow, ConversationRow, MessageRow};
@@ -12,7 +12,7 @@ use crate::view::widgets::{avatar, button, dialog, names, popup, stage, submit, 
 
 const REACTIONS: [&str; 6] = ["👍", "❤️", "😂", "😮", "😢", "🙏"];
 
-pub(super) fn actions(row: &MessageRow) -> Markup {
+pub(super) fn actions(row: &MessageRow) -> Html {
     let has_content = remark(row).is_none();
     let content = html! { div #menu {
         @if has_content {
@@ -36,7 +36,7 @@ pub(super) fn actions(row: &MessageRow) -> Markup {
 }
 
 /// Offers the usual reactions. The user's own is among them, so that it can be taken back.
-fn reactions(row: &MessageRow) -> Markup {
+fn reactions(row: &MessageRow) -> Html {
     let (mut offered, own) = (REACTIONS, row.own_reaction.as_deref());
     if let Some(own) = own.filter(|it| !offered.contains(it)) {
         offered[REACTIONS.len() - 1] = own;
@@ -58,15 +58,15 @@ fn with(row: &MessageRow, command: &str, name: &str, value: Value) -> Value {
 }
 
 /// Ties the content of a dialog to its message. The dialog closes if that changes or goes.
-fn about(row: &MessageRow, content: Markup) -> Markup {
+fn about(row: &MessageRow, content: Html) -> Html {
     html! { div .stack data-at=(row.number) data-excerpt=(attributed(row)) { (content) } }
 }
 
-fn quoted(row: &MessageRow) -> Markup {
+fn quoted(row: &MessageRow) -> Html {
     about(row, html! { p .panel dir="auto" { (attributed(row)) } })
 }
 
-pub(super) fn deletion(row: &MessageRow) -> Markup {
+pub(super) fn deletion(row: &MessageRow) -> Html {
     let content = html! {
         (quoted(row))
         div .row {
@@ -79,7 +79,7 @@ pub(super) fn deletion(row: &MessageRow) -> Markup {
     dialog(&t!("ui-delete-message"), content)
 }
 
-pub(super) fn forward(row: &MessageRow, all: &[ConversationRow]) -> Markup {
+pub(super) fn forward(row: &MessageRow, all: &[ConversationRow]) -> Html {
     // With its id, a repeated request sends nothing more.
     let id = MessageId::generate().to_string();
     let body = json!({ "command": "send", "id": id, "forward": row.number });
@@ -103,7 +103,7 @@ pub(super) fn forward(row: &MessageRow, all: &[ConversationRow]) -> Markup {
     dialog(&t!("ui-forward"), content)
 }
 
-pub(super) fn picture(row: &MessageRow) -> Markup {
+pub(super) fn picture(row: &MessageRow) -> Html {
     let ContentRow::File { name, .. } = &row.content else { return html! {} };
     let content = html! {
         img #large alt=(t!("ui-picture"));
@@ -115,7 +115,7 @@ pub(super) fn picture(row: &MessageRow) -> Markup {
     dialog(&shorten(name), about(row, content))
 }
 
-pub(super) fn details(message: &Message) -> Markup {
+pub(super) fn details(message: &Message) -> Html {
     let row = &MessageRow::from(message);
     let times = [
         (t!("label-written"), Some(row.composed_unix_ms)),

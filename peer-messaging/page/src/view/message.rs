@@ -1,6 +1,6 @@
 //! One message: in the history, and in a list of hits.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 use telegraph_interface::output::file::{progress, size};
 use telegraph_interface::response::row::{ContentRow, MessageRow};
@@ -21,7 +21,7 @@ const PICTURE_BOX: (f64, f64) = (288.0, 320.0);
 const MAX_PLAYED_BYTES: u64 = 256 << 20;
 
 /// Returns an item whose accessible name is sender, text, time and stage.
-pub(super) fn render(row: &MessageRow, timeline: &Timeline, query: &str) -> Markup {
+pub(super) fn render(row: &MessageRow, timeline: &Timeline, query: &str) -> Html {
     let number = row.number;
     let reactions = [(t!("ui-you"), &row.own_reaction), (row.with.clone(), &row.their_reaction)];
     html! {
@@ -59,7 +59,7 @@ pub(super) fn render(row: &MessageRow, timeline: &Timeline, query: &str) -> Mark
     }
 }
 
-fn text(row: &MessageRow, query: &str) -> Markup {
+fn text(row: &MessageRow, query: &str) -> Html {
     html! { @for run in runs(row, query) {
         @let class = Vec::from_iter(run.styles.iter().copied()).join(" ");
         @if run.styles.contains("link") {
@@ -77,7 +77,7 @@ fn text(row: &MessageRow, query: &str) -> Markup {
 }
 
 /// Returns the text from shortly before its first hit.
-pub(super) fn snippet(row: &MessageRow, query: &str) -> Markup {
+pub(super) fn snippet(row: &MessageRow, query: &str) -> Html {
     let runs = runs(row, query);
     let Some(first) = runs.iter().position(|it| it.styles.contains("hit")) else {
         return html! { (excerpt(row)) };
@@ -93,7 +93,7 @@ pub(super) fn snippet(row: &MessageRow, query: &str) -> Markup {
     }
 }
 
-fn file(row: &MessageRow) -> Markup {
+fn file(row: &MessageRow) -> Html {
     let (ContentRow::File { name, size_bytes, width, height, .. }, Some(transfer)) =
         (&row.content, &row.transfer)
     else {
@@ -138,7 +138,7 @@ fn fit(width: u32, height: u32) -> (f64, f64) {
 }
 
 /// Offers to play audio or video. The media type is never the sender's, which could be a document.
-fn player(number: u64, name: &str) -> Markup {
+fn player(number: u64, name: &str) -> Html {
     let media_type = match &*name.rsplit_once('.').unwrap_or_default().1.to_ascii_lowercase() {
         "mp4" | "m4v" | "mov" => "video/mp4",
         "webm" | "mkv" => "video/webm",
@@ -160,7 +160,7 @@ pub(super) fn request(row: &MessageRow, command: &str) -> Value {
     json!({ "command": command, "message": row.number })
 }
 
-pub(super) fn delivery_actions(row: &MessageRow) -> Markup {
+pub(super) fn delivery_actions(row: &MessageRow) -> Html {
     html! {
         @if let Some(cause) = &row.progress.cause { small { (wording(cause)) } }
         (button(&t!("ui-retry"), &request(row, "retry")))

@@ -8,13 +8,13 @@ use std::sync::LazyLock;
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 
 /// Its key is random, so that no contact can choose two texts with the same digest.
 static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
-pub(super) struct Pieces(pub(super) Vec<Markup>);
+pub(super) struct Pieces(pub(super) Vec<Html>);
 
 impl Pieces {
     pub(super) fn digest(&self) -> String {

@@ -1,6 +1,6 @@
 //! Forms and dialogs of the remote web UI.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use peer_messaging::reach::Proxy;
 use serde_json::{Value, json};
 use telegraph_interface::text::language::t;
@@ -14,7 +14,7 @@ use crate::view::widgets::{dialog, field, new_secret, outcome, qr_code, submit, 
 use crate::visitor::Visitor;
 
 /// Returns the form for a link and the password. It is public, and says nothing of the account.
-pub(crate) fn pairing() -> Markup {
+pub(crate) fn pairing() -> Html {
     html! { main .card {
         h1 { "Telegraph" }
         form #pair .stack data-do="pair" data-refused=(t!("error-not-paired")) {
@@ -31,7 +31,7 @@ pub(crate) fn pairing() -> Markup {
 }
 
 /// Returns the form of a link that creates the account.
-pub(crate) fn enrolment(username: &str) -> Markup {
+pub(crate) fn enrolment(username: &str) -> Html {
     html! { main .card {
         h1 { "Telegraph" }
         form #pair .stack data-do="pair" data-refused=(t!("error-not-paired")) {
@@ -72,7 +72,7 @@ pub(crate) fn status(stage: &Stage) -> String {
     }
 }
 
-pub(crate) fn locked(stage: &Stage) -> Markup {
+pub(crate) fn locked(stage: &Stage) -> Html {
     html! { main .card {
         h1 { "Telegraph" }
         p #status .current role="status" { (status(stage)) }
@@ -89,7 +89,7 @@ fn has_push(app: &App) -> bool {
 }
 
 /// Returns the banner that `push.js` shows on a phone until its user has decided.
-pub(super) fn push_offer(app: &App) -> Markup {
+pub(super) fn push_offer(app: &App) -> Html {
     html! { @if has_push(app) {
         div #push-offer .banner.row hidden data-denied=(t!("ui-denied"))
             data-failed=(t!("ui-push-failed")) data-done=(t!("ui-push-is-on")) {
@@ -100,7 +100,7 @@ pub(super) fn push_offer(app: &App) -> Markup {
     } }
 }
 
-fn push_settings(browser: &Browser) -> Markup {
+fn push_settings(browser: &Browser) -> Html {
     html! { form #push .panel.stack
         data-do=(if browser.push.is_some() { "stopPush" } else { "startPush" }) {
         h3 { (t!("ui-push")) }
@@ -112,7 +112,7 @@ fn push_settings(browser: &Browser) -> Markup {
     } }
 }
 
-pub(crate) fn settings(app: &App, online: &Online, visitor: &Visitor) -> Outcome<Markup> {
+pub(crate) fn settings(app: &App, online: &Online, visitor: &Visitor) -> Outcome<Html> {
     let name = online.messenger.display_name()?;
     let content = html! {
         @if has_push(app) { (push_settings(&visitor.browser)) }
@@ -132,7 +132,7 @@ pub(crate) fn settings(app: &App, online: &Online, visitor: &Visitor) -> Outcome
 }
 
 /// Lists the paired browsers. `own` is the one that asks, unless that is the local page.
-pub(crate) fn browsers(app: &App, own: Option<&Browser>) -> Outcome<Markup> {
+pub(crate) fn browsers(app: &App, own: Option<&Browser>) -> Outcome<Html> {
     let browsers = Browsers::of(&app.profile);
     let all = browsers.list().map_err(Failure)?;
     let content = html! {
@@ -160,7 +160,7 @@ pub(crate) fn browsers(app: &App, own: Option<&Browser>) -> Outcome<Markup> {
 }
 
 /// A revoked browser needs a new link, so one stray tap is not enough.
-fn revocation(browsers: &Browsers, name: &str, own: Option<&Browser>) -> Markup {
+fn revocation(browsers: &Browsers, name: &str, own: Option<&Browser>) -> Html {
     let mut paired = browsers.paired_through(name).unwrap_or_default();
     paired.retain(|it| own.is_none_or(|own| own.name != *it));
     let affects_others = own.is_some_and(|it| it.name != name || !paired.is_empty());
@@ -179,14 +179,14 @@ fn revocation(browsers: &Browsers, name: &str, own: Option<&Browser>) -> Markup 
 }
 
 /// Returns a field that may stay empty. The program says when it needs the password.
-fn optional_password(label: &str) -> Markup {
+fn optional_password(label: &str) -> Html {
     html! { label {
         (label)
         input name="password" type="password" autocomplete="current-password";
     } }
 }
 
-fn account_forms() -> Markup {
+fn account_forms() -> Html {
     html! {
         details #another name="account" {
             summary { (t!("ui-pair-another")) }
@@ -201,7 +201,7 @@ fn account_forms() -> Markup {
 }
 
 /// Returns the dialog with a new pairing link.
-pub(crate) fn link(link: &str) -> Markup {
+pub(crate) fn link(link: &str) -> Html {
     let content = html! {
         p { (t!("pair-advice")) }
         div #invitation .row { (qr_code(link)) code { (link) } }

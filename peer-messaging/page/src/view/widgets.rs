@@ -1,6 +1,6 @@
 //! Controls and marks that several parts of the page use.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use qrcode::{Color, EcLevel, QrCode};
 use serde_json::{Value, json};
 use telegraph_interface::response::row::ConversationRow;
@@ -9,7 +9,7 @@ use telegraph_interface::view::online::Online;
 use telegraph_interface::view::online::availability::Availability;
 use telegraph_interface::view::timeline::{shorten, stage_name, title};
 
-pub(super) fn icon(name: &str) -> Markup {
+pub(super) fn icon(name: &str) -> Html {
     let path = match name {
         "pending" => "M12 4a8 8 0 1 0 .01 0M12 8v4l3 2",
         "sent" => "M5 13l4 4L19 7",
@@ -33,23 +33,23 @@ pub(super) fn icon(name: &str) -> Markup {
 }
 
 /// Returns a button with the icon of an action of the script.
-pub(super) fn tool(action: &str, label: &str) -> Markup {
+pub(super) fn tool(action: &str, label: &str) -> Html {
     html! { button .tool type="button" data-do=(action) aria-label=(label) title=(label) {
         (icon(action))
     } }
 }
 
 /// Returns a button that performs a request of the local interface.
-pub(super) fn button(label: &str, request: &Value) -> Markup {
+pub(super) fn button(label: &str, request: &Value) -> Html {
     html! { button type="button" data-post="request" data-body=(request) { (label) } }
 }
 
 /// Returns a button for a request whose only argument is a user.
-pub(super) fn decision(label: &str, command: &str, whom: &str) -> Markup {
+pub(super) fn decision(label: &str, command: &str, whom: &str) -> Html {
     button(label, &json!({ "command": command, "whom": whom }))
 }
 
-pub(super) fn dialog(title: &str, content: Markup) -> Markup {
+pub(super) fn dialog(title: &str, content: Html) -> Html {
     html! {
         div .bar { h2 #dialog-title { (title) } (tool("close", &t!("ui-close"))) }
         div .stack { (content) (outcome()) }
@@ -58,7 +58,7 @@ pub(super) fn dialog(title: &str, content: Markup) -> Markup {
 }
 
 /// Returns a dialog that stands at its control, and shows no heading.
-pub(super) fn popup(title: &str, content: Markup) -> Markup {
+pub(super) fn popup(title: &str, content: Html) -> Html {
     html! {
         h2 #dialog-title .unseen { (title) }
         div .stack.popup { (content) (outcome()) }
@@ -67,27 +67,27 @@ pub(super) fn popup(title: &str, content: Markup) -> Markup {
 }
 
 /// Returns the username, which is unique, and then the name that a contact has chosen.
-pub(super) fn names(with: &ConversationRow) -> Markup {
+pub(super) fn names(with: &ConversationRow) -> Html {
     let chosen = with.display_name.as_deref().filter(|_| with.standing == "known");
     html! { b { (title(with)) } (display_name(chosen.unwrap_or_default())) }
 }
 
-pub(super) fn display_name(name: &str) -> Markup {
+pub(super) fn display_name(name: &str) -> Html {
     html! { @if !name.is_empty() { " " bdi .chosen-name { (shorten(name)) } } }
 }
 
 /// Returns the place where the result of an action is announced.
-pub(super) fn outcome() -> Markup {
+pub(super) fn outcome() -> Html {
     html! { p .outcome role="alert" {} }
 }
 
 /// Returns the end of a form.
-pub(super) fn submit(label: &str) -> Markup {
+pub(super) fn submit(label: &str) -> Html {
     html! { (outcome()) button .primary { (label) } }
 }
 
 /// Returns a required field. `purpose` is a value of the attribute `autocomplete`.
-pub(super) fn field(label: &str, name: &str, purpose: &str) -> Markup {
+pub(super) fn field(label: &str, name: &str, purpose: &str) -> Html {
     let kind = if purpose.ends_with("password") { "password" } else { "text" };
     html! { label {
         (label)
@@ -97,7 +97,7 @@ pub(super) fn field(label: &str, name: &str, purpose: &str) -> Markup {
 }
 
 /// Returns the two fields for a new secret.
-pub(super) fn new_secret(label: &str, name: &str) -> Markup {
+pub(super) fn new_secret(label: &str, name: &str) -> Html {
     let count = telegraph_sdk::password::MIN_PASSWORD_BYTES;
     html! {
         (field(&format!("{label} ({})", t!("password-rule", count)), name, "new-password"))
@@ -109,29 +109,29 @@ pub(super) fn new_secret(label: &str, name: &str) -> Markup {
     }
 }
 
-pub(super) fn switch(label: &str, name: &str, is_on: bool) -> Markup {
+pub(super) fn switch(label: &str, name: &str, is_on: bool) -> Html {
     html! { label .switch { input type="checkbox" name=(name) checked[is_on]; (label) } }
 }
 
 /// Returns a time that the browser words: as `clock`, `short`, `exact`, `ago` or `countdown`.
-pub(super) fn time(unix_ms: u64, format: &str) -> Markup {
+pub(super) fn time(unix_ms: u64, format: &str) -> Html {
     html! { time data-ms=(unix_ms) data-format=(format) {} }
 }
 
-pub(super) fn next_try(unix_ms: u64) -> Markup {
+pub(super) fn next_try(unix_ms: u64) -> Html {
     html! { small { (t!("label-next-attempt")) ": " (time(unix_ms, "countdown")) } }
 }
 
-pub(super) fn stage(stage: &str) -> Markup {
+pub(super) fn stage(stage: &str) -> Html {
     html! { span .stage.(stage) { (icon(stage)) (stage_name(stage)) } }
 }
 
-pub(super) fn avatar(name: &str) -> Markup {
+pub(super) fn avatar(name: &str) -> Html {
     let hue = name.bytes().map(usize::from).sum::<usize>() % 6;
     html! { span .avatar.{ "hue" (hue) } aria-hidden="true" data-letter=[name.get(..1)] {} }
 }
 
-pub(super) fn presence(online: &Online, with: &ConversationRow) -> Markup {
+pub(super) fn presence(online: &Online, with: &ConversationRow) -> Html {
     let availability = online.availability(with);
     html! { @if with.standing != "you" {
         small .presence.current.good[availability == Availability::Online] {
@@ -140,7 +140,7 @@ pub(super) fn presence(online: &Online, with: &ConversationRow) -> Markup {
     } }
 }
 
-pub(super) fn qr_code(text: &str) -> Markup {
+pub(super) fn qr_code(text: &str) -> Html {
     let Ok(code) = QrCode::with_error_correction_level(text, EcLevel::M) else { return html! {} };
     let (width, colours) = (code.width(), code.to_colors());
     let dark = (0..colours.len()).filter(|at| colours[*at] == Color::Dark);

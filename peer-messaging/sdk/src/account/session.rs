@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use chrono::{DateTime, Local};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -42,9 +43,9 @@ impl fmt::Display for SessionState {
         match self {
             Self::None => f.write_str("not logged in"),
             Self::Live { until_unix_ms } => {
-                let until = DateTime::from_timestamp_millis(until_unix_ms.cast_signed());
-                let until = until.unwrap_or_default().with_timezone(&Local);
-                write!(f, "logged in until {}", until.format("%F %R"))
+                let until = Timestamp::from_millisecond(until_unix_ms.cast_signed());
+                let until = until.unwrap_or_default().to_zoned_datetime(TimeZone::system());
+                write!(f, "logged in until {}", until.strftime("%F %R"))
             }
             Self::Over { why } => write!(f, "not logged in: {why}"),
             Self::Unconfirmed { why } => write!(f, "not confirmed: {why}"),

@@ -3,12 +3,11 @@
 
 use std::time::Duration;
 
-use chrono::SecondsFormat;
 use raft_core::Node;
 use raft_core::metric::{StorageHealth, StoredVersions};
 use telegraph_proto::admin::Check;
 
-use crate::clock::{unix_ms, utc};
+use crate::clock::{rfc3339, unix_ms};
 use crate::program::Program;
 
 /// Name of the observation that a node is fenced.
@@ -78,7 +77,7 @@ fn timers(node: &Node) -> Option<Check> {
         true => blocked.why,
         false => format!("{} cannot read their command yet; upgrade them", names.join(", ")),
     };
-    let due = utc(blocked.due_unix_ms).to_rfc3339_opts(SecondsFormat::Millis, true);
+    let due = rfc3339(blocked.due_unix_ms);
     let detail = format!("the timers that are due from {due} on are blocked: {why}");
     Some(Check { name: "timers".into(), is_met: false, detail })
 }
@@ -89,7 +88,7 @@ fn log_time(node: &Node, Program { command, noun, .. }: Program) -> Option<Check
         true => ("behind", format!("run `{command} accept-clock --yes`")),
         false => ("ahead of", "lifetimes are right too, and only stored dates are ahead".into()),
     };
-    let now = utc(time.now_unix_ms).to_rfc3339_opts(SecondsFormat::Millis, true);
+    let now = rfc3339(time.now_unix_ms);
     let seconds = time.gap_ms.unsigned_abs() / 1000;
     let gap = format!("log time is {now}, {seconds} s {side} this {noun}'s clock");
 

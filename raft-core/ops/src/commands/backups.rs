@@ -221,10 +221,10 @@ fn unopened(file: &Path, bytes: u64) -> Row {
     }
     json["time_unix_ms"] = named_unix_ms.unwrap_or_default().into();
     let time = match (named_unix_ms, modified_unix_ms) {
-        (Some(known), _) => utc(known).format("%FT%TZ").to_string(),
+        (Some(known), _) => utc(known).strftime("%FT%TZ").to_string(),
         (None, 0) => "(time unknown)".into(),
         (None, changed) => {
-            format!("(time unknown, file changed {})", utc(changed).format("%FT%TZ"))
+            format!("(time unknown, file changed {})", utc(changed).strftime("%FT%TZ"))
         }
     };
     let kind = if is_encrypted { "encrypted" } else { "not encrypted" };

@@ -8,6 +8,7 @@ use std::panic::catch_unwind;
 use std::time::{Duration, SystemTime};
 
 use chrono::{DateTime, FixedOffset, NaiveDate, NaiveDateTime, Utc};
+use jiff::{SignedDuration, Timestamp, civil};
 use raft_core::command::codec::Json;
 use raft_core::testing::{Law, assert_schema};
 use raft_core::{Context, StateMachine};
@@ -56,6 +57,8 @@ ordered! {
     enum Key {
         Plain(i64, String, Option<Vec<u8>>),
         Uuid(Uuid),
+        Timestamp(Timestamp, SignedDuration),
+        Civil(civil::Date, civil::Time, civil::DateTime),
         Utc(DateTime<Utc>),
         Offset(DateTime<FixedOffset>),
         Naive(NaiveDate, NaiveDateTime),
@@ -96,6 +99,7 @@ fn keys() -> Vec<Key> {
     let times = "2030-01-01T10:00:00Z 2030-01-01T10:00:00.25Z 2030-01-01T11:00:00+05:00";
     let offsets = [datetime!(2030-01-01 10:00 UTC), datetime!(2030-01-01 11:00 +5)];
     let naive = "2030-01-01T10:00:00 +12030-01-01T10:00:00.5";
+    let civil = "2030-01-01T10:00:00.5 -000002-01-01T10:00:00 -000001-01-01T10:00:00";
     let json = |number| {
         let flat = Flat { rest: [("a".into(), 1)].into() };
         let parts =
@@ -106,6 +110,11 @@ fn keys() -> Vec<Key> {
     let rows = [
         ("integers", parsed("-1 300 2", |it| Key::Plain(it, "é\0".into(), Some(vec![0])))),
         ("`uuid::Uuid`", parsed("256 1", |it| Key::Uuid(Uuid::from_u128(it)))),
+        ("`Timestamp`", parsed(times, |it: Timestamp| Key::Timestamp(it, it.as_duration()))),
+        (
+            "`civil::Date`",
+            parsed(civil, |it: civil::DateTime| Key::Civil(it.date(), it.time(), it)),
+        ),
         ("`DateTime<Utc>`", parsed(times, Key::Utc)),
         ("`DateTime<FixedOffset>`", parsed(times, Key::Offset)),
         ("`NaiveDateTime`", parsed(naive, |it: NaiveDateTime| Key::Naive(it.date(), it))),

@@ -17,7 +17,7 @@ use crate::schema::request::{Answer, Asked, Ended, Form, Names, Request, crate_o
 
 const NUMBERS: [u8; 3] = [1, 0, 100];
 const LENGTHS: [usize; 8] = [16, 32, 0, 64, 4, 8, 12, 20];
-const TEXTS: [&str; 12] = [
+const TEXTS: [&str; 13] = [
     "1",
     "sample",
     "",
@@ -30,10 +30,12 @@ const TEXTS: [&str; 12] = [
     "00000000-0000-4000-8000-000000000001",
     "1.0.0",
     "192.0.2.1",
+    "PT1S",
 ];
 
 /// Crates whose types reject a value with an error, not with a panic.
-const TRUSTED: [&str; 8] = ["core", "alloc", "std", "bytes", "uuid", "chrono", "time", "url"];
+const TRUSTED: [&str; 9] =
+    ["core", "alloc", "std", "bytes", "uuid", "chrono", "jiff", "time", "url"];
 
 /// Maximum number of values in one run, which ends a visitor that never has enough.
 const VALUES_MAX: usize = 1 << 16;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use axum::Router;
 use axum::routing::get;
-use maud::{Markup, html};
+use maud::{Html, html};
 use raft_core_ops::internal::commands::status::row;
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member, Timing};
 use telegraph_proto::diagnosis::with_causes;
@@ -108,7 +108,7 @@ impl History {
         self.looks.truncate(LOOKS + 1);
     }
 
-    fn render(&self) -> Markup {
+    fn render(&self) -> Html {
         let look = &self.looks[0];
         let is_ready = look.as_ref().is_ok_and(overview::is_ready);
         html! {
@@ -127,7 +127,7 @@ impl History {
         }
     }
 
-    fn latencies(&self, cluster: &ClusterStatus) -> Markup {
+    fn latencies(&self, cluster: &ClusterStatus) -> Html {
         let series = |id: u64, measure: Measure| -> Vec<Option<u64>> {
             let member = |age: usize| {
                 self.looks.get(age)?.as_ref().ok()?.members.iter().find(|it| it.node_id == id)
@@ -186,7 +186,7 @@ fn describe(cluster: &ClusterStatus, member: &Member) -> Vec<String> {
     vec![format!("{who} is {role} in term {}, {state}, version {}", status.term, status.version)]
 }
 
-fn members(cluster: &ClusterStatus) -> Markup {
+fn members(cluster: &ClusterStatus) -> Html {
     let head = [
         "Manager",
         "Role",
@@ -219,7 +219,7 @@ fn members(cluster: &ClusterStatus) -> Markup {
     }
 }
 
-fn keys(cluster: &ClusterStatus) -> Markup {
+fn keys(cluster: &ClusterStatus) -> Html {
     html! {
         h2 { "Keys" }
         section #keys .table tabindex="0" aria-label="Keys" { table {
@@ -238,7 +238,7 @@ fn mean(looks: [&Member; 2], timing: fn(&ManagerStatus) -> Option<Timing>) -> Op
 }
 
 /// Draws times in microseconds, of which the first is the newest, as columns.
-fn plot(times: &[Option<u64>]) -> Markup {
+fn plot(times: &[Option<u64>]) -> Html {
     let known = || times.iter().flatten().map(|it| *it as f64 / 1e3);
     let (Some(last), highest) = (known().next(), known().fold(0.001, f64::max)) else {
         return html! { small { "none" } };

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use chrono::DateTime;
 use futures_util::future::join_all;
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::{Peer, Status};
@@ -150,11 +150,11 @@ fn longer_ms(pulse: &Pulse) -> u64 {
 }
 
 fn entry(peer: Peer) -> (String, (String, Availability)) {
-    let seen = peer.last_seen.and_then(|it| DateTime::parse_from_rfc3339(&it).ok());
+    let seen = peer.last_seen.and_then(|it| it.parse::<Timestamp>().ok());
     let availability = match peer.status {
         Status::Online => Availability::Online,
         _ => Availability::Offline {
-            last_seen_unix_ms: seen.and_then(|it| it.timestamp_millis().try_into().ok()),
+            last_seen_unix_ms: seen.and_then(|it| it.as_millisecond().try_into().ok()),
         },
     };
     (peer.username, (peer.account_id, availability))

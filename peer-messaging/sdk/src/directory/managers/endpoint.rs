@@ -238,10 +238,10 @@ impl Attempt {
         })?;
         *self.endpoint.connection() = self.connection.clone();
         let date = response.headers().get(DATE).and_then(|it| it.to_str().ok());
-        let date = date.and_then(|it| chrono::DateTime::parse_from_rfc2822(it).ok());
+        let date = date.and_then(|it| jiff::fmt::rfc2822::parse(it).ok());
         self.endpoint
             .date_unix_ms
-            .store(date.map_or(0, |it| it.timestamp_millis()), Ordering::Relaxed);
+            .store(date.map_or(0, |it| it.timestamp().as_millisecond()), Ordering::Relaxed);
         // The time of a write or a refusal is mostly that of the manager.
         if call.timeout <= READ_TIMEOUT
             && response.status().is_success()

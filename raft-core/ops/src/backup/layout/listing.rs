@@ -150,7 +150,7 @@ pub(in crate::backup) async fn list_pieces(
     for margin in MARGINS {
         let Some(base) = base else { break };
         let time = base.time_unix_ms.saturating_sub(margin.as_millis() as u64);
-        let after = utc(time).format(TIME_FORMAT).to_string();
+        let after = utc(time).strftime(TIME_FORMAT).to_string();
         let end = known.replace(after.clone());
         let mut is_needed = until_beyond(move |piece| is_beyond(piece, moment));
         let is_wanted = move |file: &str| is_before(file, end.as_deref()) && is_needed(file);
@@ -251,7 +251,7 @@ mod tests {
     }
 
     fn time(minute: i64) -> impl std::fmt::Display {
-        utc((1_800_000_000_000 + minute * 60_000) as u64).format(TIME_FORMAT)
+        utc((1_800_000_000_000 + minute * 60_000) as u64).strftime(TIME_FORMAT)
     }
 
     fn create(directory: &TempDir, name: &str) {

@@ -14,7 +14,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chrono::NaiveDateTime;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
 use raft_core::membership::ClusterId;
 use raft_core::{Node, Position};
 use sha2::{Digest as _, Sha256};
@@ -66,15 +67,15 @@ impl BackupName {
 
 impl std::fmt::Display for BackupName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let time = utc(self.time_unix_ms).format(TIME_FORMAT);
+        let time = utc(self.time_unix_ms).strftime(TIME_FORMAT);
         let extension = if self.is_encrypted { "backup.age" } else { "backup" };
         write!(f, "{}/{time}-{}.{extension}", self.history, self.last)
     }
 }
 
 pub(in crate::backup) fn parse_time(text: &str) -> Option<u64> {
-    let time = NaiveDateTime::parse_from_str(text, TIME_FORMAT).ok()?;
-    time.and_utc().timestamp_millis().try_into().ok()
+    let time = DateTime::strptime(TIME_FORMAT, text).ok()?;
+    TimeZone::UTC.to_timestamp(time).ok()?.as_millisecond().try_into().ok()
 }
 
 /// Returns the name that records where the history of this node's cluster comes from.
@@ -207,7 +208,7 @@ mod tests {
     #[test]
     fn old_data_with_a_late_date_is_never_the_newest() {
         let newest = inventory().newest(OURS, u64::MAX).unwrap();
-        assert_eq!(utc(newest).format(TIME_FORMAT).to_string(), "20270102T060000Z");
+        assert_eq!(utc(newest).strftime(TIME_FORMAT).to_string(), "20270102T060000Z");
     }
 
     #[test]

@@ -52,7 +52,7 @@ impl PieceName {
 impl fmt::Display for PieceName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let PieceName { history, after, last, .. } = self;
-        let time = utc(self.time_unix_ms).format(TIME_FORMAT);
+        let time = utc(self.time_unix_ms).strftime(TIME_FORMAT);
         let extension = if self.is_encrypted { "piece.age" } else { "piece" };
         write!(f, "{history}{FOLDER}{time}_{after}_{last}.{extension}")
     }

@@ -86,7 +86,7 @@ impl Backup {
     }
 
     pub(crate) fn time(&self) -> String {
-        utc(self.summary.time_unix_ms).format("%FT%TZ").to_string()
+        utc(self.summary.time_unix_ms).strftime("%FT%TZ").to_string()
     }
 
     /// Returns the reason to think that the operator has chosen the wrong file, in view of the

@@ -2,8 +2,8 @@
 
 use std::num::NonZeroUsize;
 
-use chrono::DateTime;
 use clap::Args;
+use jiff::Timestamp;
 use raft_core::internal::join::{Moment, Point};
 
 use crate::clock::stamp;
@@ -62,8 +62,10 @@ pub(in crate::backup) fn point(text: &str) -> Result<Point, &'static str> {
         return Ok(Point::Time(unix_ms));
     }
 
-    let time = DateTime::parse_from_rfc3339(&text).ok();
-    let unix_ms = time.and_then(|time| time.timestamp_millis().try_into().ok());
+    // A time without seconds could mean either end of its minute.
+    let has_seconds = text.as_bytes().get("2027-01-02T14:05".len()) == Some(&b':');
+    let time = text.parse::<Timestamp>().ok().filter(|_| has_seconds);
+    let unix_ms = time.and_then(|time| time.as_millisecond().try_into().ok());
     unix_ms.map(Point::Time).ok_or(
         "expected a position such as T2-I434, or a time with seconds and a zone, such as \
          2027-01-02T14:05:00+01:00 or 2027-01-02T13:05:00Z",
@@ -97,7 +99,12 @@ mod tests {
         ] {
             assert_eq!(point(text), Ok(Point::Time(1_798_895_100_000)), "{text}");
         }
-        for text in ["2027-01-02T14:05:00", "2027-01-02T14:05Z", "2027-01-02 14:05:00 CET"] {
+        for text in [
+            "2027-01-02T14:05:00",
+            "2027-01-02T14:05Z",
+            "2027-01-02T14:05+01:00",
+            "2027-01-02 14:05:00 CET",
+        ] {
             assert!(point(text).unwrap_err().contains("seconds and a zone"), "{text}");
         }
         for text in ["", "14:05", "434", "1798895100", "2027-01-02", "1969-01-02T14:05:00Z"] {

@@ -125,7 +125,7 @@ async fn make_if_due(
     }
     let backup = begin(node).await?;
     let name = || {
-        let time = clock::utc(clock::unix_ms()).format("%Y%m%dT%H%M%S");
+        let time = clock::utc(clock::unix_ms()).strftime("%Y%m%dT%H%M%S");
         schedule.directory.join(format!("{prefix}{time}Z{EXTENSION}"))
     };
     // A request can come within the second of the last backup.
