@@ -145,7 +145,7 @@ async fn render_list(app: &App, online: &Online, whom: &str) -> Outcome<Pieces> 
         let begun = online.messenger.conversation(whom).await;
         all.extend(begun.map(|it| ConversationRow::of(&online.messenger, &it)));
     }
-    Ok(Pieces(vec![
+    Ok(Pieces::new(vec![
         html! { div #list data-unread=(unread(&all)) { (list::conversations(online, &all)) } },
         html! { div #people { (list::people(online, &all, own.as_str())) } },
         html! { div #warnings {

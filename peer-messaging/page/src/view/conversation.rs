@@ -59,7 +59,7 @@ pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Piece
             }
         } }
     };
-    Pieces(vec![above, messages, below])
+    Pieces::new(vec![above, messages, below])
 }
 
 fn beginning(with: &ConversationRow) -> String {

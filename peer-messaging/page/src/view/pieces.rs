@@ -8,27 +8,31 @@ use std::sync::LazyLock;
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};
-use maud::{Html, html};
+use maud::Html;
 use serde_json::json;
 
 /// Its key is random, so that no contact can choose two texts with the same digest.
 static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
-pub(super) struct Pieces(pub(super) Vec<Html>);
+pub(super) struct Pieces(Vec<String>);
 
 impl Pieces {
+    pub(super) fn new(pieces: Vec<Html>) -> Pieces {
+        Pieces(pieces.into_iter().map(Html::into_string).collect())
+    }
+
     pub(super) fn digest(&self) -> String {
-        digest(Vec::from_iter(self.0.iter().map(|it| &it.0)))
+        digest(&self.0)
     }
 
     /// Answers with plain HTML, unless the page has said which pieces it has.
     pub(super) fn answer(&self, known: Option<&[String]>) -> Response {
         let Some(known) = known else {
-            return html! { @for piece in &self.0 { (piece) } }.into_response();
+            return Html::from_already_escaped(self.0.concat()).into_response();
         };
         let pieces = Vec::from_iter(self.0.iter().map(|piece| {
-            let id = digest(&piece.0);
-            json!({ "id": id, "html": (!known.contains(&id)).then_some(&piece.0) })
+            let id = digest(piece);
+            json!({ "id": id, "html": (!known.contains(&id)).then_some(piece) })
         }));
         Json(json!({ "digest": self.digest(), "pieces": pieces })).into_response()
     }
