@@ -29,7 +29,7 @@ PARTS = {
     "log": ("raft-core-base", "", "raft-core/base/src/log", "wal.rs wal/**",
             "log:: --skip three_changes"),
     "sessions": ("raft-core", SHARED, "raft-core/src",
-                 "consensus/apply/sessions.rs consensus/apply/sessions/**", "consensus::"),
+                 "consensus/sessions.rs consensus/sessions/**", "consensus::"),
     "apply": ("identity-store", SHARED, "identity-store/src", "apply.rs apply/**", ""),
     "outbox": ("peer-messaging", SHARED, "peer-messaging/src",
                "store/delivery/outbox.rs store/delivery/receipt.rs", ""),

@@ -1,26 +1,27 @@
-//! Consensus: everything that openraft does for this crate. No other module names openraft.
+//! Consensus: openraft, and the engine that this crate builds around it.
 //!
-//! openraft decides who leads and what is committed. This module gives it a log, a state machine
-//! and a network, and sets its limits.
+//! openraft decides who leads and what is committed. These parts give it a log, a state machine and
+//! a network, or call it. No other part of the crate names openraft.
 //!
-//! - `types.rs`, `settings.rs`, `runtime.rs`, `log_filter.rs`: openraft as this crate configures
-//!   it. `wire.rs` converts its types to messages.
-//! - `propose.rs`: proposals on the leader, and their outcome if it loses leadership.
-//!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has limits,
-//!   `pace.rs` the estimate for them, and `rounds.rs` lets concurrent proposals leave together.
-//!   `outbox.rs` bounds the replies that remote callers have not read.
-//! - `log.rs`: the log, on top of `raft_core_base::log::LogStore`. It also persists votes and the
-//!   committed pointer.
+//! - `adapter.rs`: its types, its runtime and its log.
+//! - `apply.rs`: committed entries and snapshots on their way into the state machine.
 //! - `replication.rs`: messages between the engines of the members.
-//! - `apply.rs`: committed entries, sessions and snapshots on their way into the state machine.
-//! - `replay.rs`, `rehearsal.rs`: what a new build must pass before consensus begins.
+//! - `propose.rs`: proposals on the leader, and their outcome if it loses leadership.
 //! - `snapshot.rs`: when snapshots are written, received, and replace log entries. Their files and
 //!   chunks are in the crate's `storage/snapshot/`.
-//! - `membership.rs`: membership changes; `transfer.rs`: leadership transfer; `timer.rs`:
-//!   late and silent quorums; `failover.rs`: elections after the leader's process has ended.
+//! - `membership.rs`, `leadership.rs`: changes of the members, and of the leader.
+//! - `start.rs`: recovery, replay and rehearsal before consensus begins.
 //! - `status.rs`: role, term, leader and progress, as seen by the rest of the crate.
-//! - `leader_contact.rs`: the last message from a leader.
-//! - `catch_up.rs`: whether this node keeps up with its cluster.
+//!
+//! The other parts are this crate's own, and do not name openraft:
+//!
+//! - `admission.rs`: how much work a leader takes on.
+//! - `sessions.rs`: sessions and idempotency keys.
+//! - `records.rs`: the engine's replicated state.
+//! - `machine.rs`: the thread of the state machine.
+//! - `divergence.rs`: the checks that find replicas which differ.
+//! - `time.rs`: log time.
+//! - `peers.rs`: what this node has heard from the other members.
 //! - `guards.rs`: the fence, the hold, and other reasons not to serve or vote.
 //!
 //! When a leader is lost, openraft elects another one, with the timeouts in
@@ -31,42 +32,27 @@
 //! May use `config`, `error`, `identity`, `membership`, `runtime`, `state_machine`, `storage`,
 //! `telemetry`, `transport`, `types`.
 
+mod adapter;
+pub(crate) mod admission;
 pub(crate) mod apply;
-pub(crate) mod catch_up;
-mod failover;
+pub(crate) mod divergence;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 pub(crate) mod guards;
 mod health;
-pub(crate) mod in_flight;
 pub(crate) mod lax_tables;
-mod leader_contact;
-pub(crate) mod log;
-pub(crate) mod log_clock;
-mod log_filter;
-mod log_time;
+mod leadership;
+pub(crate) mod machine;
 mod membership;
-pub(crate) mod outbox;
-pub(crate) mod outcome;
-pub(crate) mod pace;
+pub(crate) mod peers;
 pub(crate) mod propose;
-mod queued;
-pub(crate) mod refusal;
-pub(crate) mod rehearsal;
-mod replay;
+pub(crate) mod records;
 mod replication;
-mod responder;
-mod rounds;
-mod runtime;
-mod serving;
-mod settings;
+pub(crate) mod sessions;
 mod snapshot;
+pub(crate) mod start;
 mod status;
-mod timer;
-mod tracker;
-mod transfer;
-mod types;
-mod wire;
+pub(crate) mod time;
 
 #[cfg(test)]
 mod tests;
@@ -85,33 +71,37 @@ use raft_core_wire::position::Position;
 use tokio::sync::watch;
 
 use crate::config::Config;
+use crate::consensus::adapter::log::Log;
+use crate::consensus::adapter::log_filter::LogScope;
+use crate::consensus::adapter::queued::Queued;
+use crate::consensus::adapter::settings::settings;
+use crate::consensus::adapter::types::{LogId, position};
+use crate::consensus::admission::refusal::NotLeading;
+use crate::consensus::admission::rounds::Queue;
 use crate::consensus::apply::follow::LogFollower;
-use crate::consensus::apply::history::History;
-use crate::consensus::apply::kept_store::{Directory, KeptStore};
-use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::progress::Progress;
-use crate::consensus::apply::recovery::not_started;
-use crate::consensus::apply::snapshot_build::SnapshotBuild;
-use crate::consensus::apply::{Applier, Raft, recovery};
-use crate::consensus::catch_up::CatchUp;
+use crate::consensus::apply::snapshots::build::SnapshotBuild;
+use crate::consensus::apply::{Applier, Raft};
+use crate::consensus::divergence::history::History;
 use crate::consensus::guards::Guards;
-use crate::consensus::leader_contact::LeaderContact;
-use crate::consensus::log::Log;
-use crate::consensus::log_clock::{LogClock, StampSignals};
-use crate::consensus::log_filter::LogScope;
+use crate::consensus::machine::worker::Machine;
 use crate::consensus::membership::change::ChangeLock;
-use crate::consensus::refusal::NotLeading;
-use crate::consensus::rehearsal::Rehearsal;
-use crate::consensus::replay::Replay;
+use crate::consensus::peers::catch_up::CatchUp;
+use crate::consensus::peers::leader_contact::LeaderContact;
+use crate::consensus::peers::tracker::{FollowerProgress, ProgressTracker};
 use crate::consensus::replication::append_in::InboundCalls;
-use crate::consensus::replication::clocks::MemberClocks;
 use crate::consensus::replication::network::Network;
 use crate::consensus::replication::peer::OutboundCalls;
 use crate::consensus::snapshot::compaction::Compaction;
 use crate::consensus::snapshot::receive::Receiver;
+use crate::consensus::start::kept_store::{Directory, KeptStore};
+use crate::consensus::start::recovery::{not_started, recover_from};
+use crate::consensus::start::rehearsal::Rehearsal;
+use crate::consensus::start::replay::Replay;
 use crate::consensus::status::EngineView;
-use crate::consensus::tracker::{FollowerProgress, ProgressTracker};
-use crate::consensus::types::{LogId, position};
+use crate::consensus::time::clocks::MemberClocks;
+use crate::consensus::time::log_clock::{LogClock, StampSignals};
+use crate::consensus::time::serving::Serving;
 use crate::error::StartError;
 use crate::identity::high_water::LostEntries;
 use crate::identity::inherited;
@@ -167,7 +157,7 @@ pub(crate) struct EngineParts {
 #[derive(Clone)]
 pub(crate) struct Engine {
     raft: Raft,
-    queue: Arc<rounds::Queue<queued::Queued>>,
+    queue: Arc<Queue<Queued>>,
     log: Log,
     lost: LostEntries,
     inbound: Arc<InboundCalls>,
@@ -182,7 +172,7 @@ pub(crate) struct Engine {
     clocks: Arc<MemberClocks>,
     followers: Arc<ProgressTracker>,
     stamps: Arc<StampSignals>,
-    serving: Arc<serving::Serving>,
+    serving: Arc<Serving>,
     quiet_term: Arc<AtomicU64>,
     guards: Arc<Guards>,
     observer: Observer,
@@ -228,7 +218,7 @@ impl Engine {
         let is_unstarted = !inherited::is_saved(&parts.files);
         let data = Directory { registry: &members.registry, is_unstarted };
         let (recovered, newest) =
-            recovery::recover_from(snapshots, machine, log, readable, data, observer).await?;
+            recover_from(snapshots, machine, log, readable, data, observer).await?;
         let mut progress = Progress::new(config.snapshot_after_bytes, parts.history);
         let applied = recovered.engine_state.records.applied.map(position);
         progress.store = replay.store();
@@ -279,7 +269,7 @@ impl Engine {
         let registry = Arc::clone(&parts.members.registry);
         let outbound =
             OutboundCalls::new(parts.members, sent, shared, config, guards, observer.clone());
-        let settings = Arc::new(settings::settings(config)?);
+        let settings = Arc::new(settings(config)?);
         let (clocks, quiet_term) = (Arc::clone(&outbound.clocks), Arc::clone(&outbound.quiet_term));
         let followers = Arc::clone(&outbound.followers);
         let network = Network(Arc::new(outbound));
@@ -325,7 +315,7 @@ impl Engine {
             kept_term: Arc::default(),
             inbound: Arc::new(inbound),
             raft,
-            queue: Arc::new(rounds::Queue::new()),
+            queue: Arc::new(Queue::new()),
             log,
             lost: parts.lost,
             log_scope,

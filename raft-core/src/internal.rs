@@ -1,7 +1,7 @@
 //! What only this project's own crates, tools and tests need. Any release may change it.
 
 pub use crate::config::InternalSettings;
-pub use crate::consensus::apply::recovery::{applied_in, version_in};
+pub use crate::consensus::start::recovery::{applied_in, version_in};
 pub use crate::node::NodeInternals;
 pub use crate::node::program::checksum as program_checksum;
 pub use crate::runtime::applying::outside_apply;

@@ -68,7 +68,7 @@ use tonic::transport::Channel;
 use tracing::Instrument as _;
 
 use crate::config::Config;
-use crate::consensus::refusal::FormError;
+use crate::consensus::admission::refusal::FormError;
 use crate::error::{BootstrapError, StartError};
 use crate::node::environment::Environment;
 use crate::node::running::Running;

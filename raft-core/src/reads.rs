@@ -34,7 +34,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::config::Config;
 use crate::consensus::Engine;
-use crate::consensus::refusal::NotLeading;
+use crate::consensus::admission::refusal::NotLeading;
 use crate::error::ReadError;
 use crate::membership::client::MemberClient;
 use crate::proposals::forward::pause;

@@ -1,8 +1,8 @@
-//! Snapshots, disk space and backups. Votes and entries are encoded by `consensus/log.rs` and
+//! Snapshots, disk space and backups. Votes and entries are encoded by `consensus/adapter/log.rs` and
 //! written by `base/src/log/`; the identity files are in `identity.rs`.
 //!
 //! - `log_opener.rs` opens the log, which is in `raft-core-base`, as is the disk below it.
-//!   `consensus/log.rs` uses it.
+//!   `consensus/adapter/log.rs` uses it.
 //! - `snapshot.rs`: snapshot files: written, received, offered to other members; `chunk.rs` sets
 //!   the size of the chunks in which they are sent.
 //! - `disk_space.rs`, `reserve.rs`, `disk_speed.rs`: full and slow disks.

@@ -1,33 +1,15 @@
 //! Applies committed entries to the state machine, and installs snapshots that replace its state.
 
-pub(crate) mod attached;
-pub(crate) mod audit;
 pub(crate) mod batch;
 pub(crate) mod batch_size;
-pub(crate) mod engine_records;
 pub(crate) mod follow;
-pub(crate) mod history;
-pub(crate) mod imported;
-pub(crate) mod kept_store;
-pub(crate) mod machine;
-pub(crate) mod other_builds;
-pub(crate) mod preload;
 pub(crate) mod progress;
-pub(crate) mod recovery;
-mod repeats;
-pub(crate) mod replay_check;
-mod replay_cost;
 mod replies;
-pub(crate) mod sessions;
-mod skipped;
-pub(crate) mod snapshot_build;
-pub(crate) mod term_gaps;
+pub(crate) mod snapshots;
 mod transaction;
-mod trial;
 
 #[cfg(test)]
 mod tests;
-pub(crate) mod volume;
 
 use std::io;
 use std::sync::Arc;
@@ -41,27 +23,31 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use tokio::time::Instant;
 
 use crate::config::SNAPSHOT_ENTRIES;
-use crate::consensus::apply::batch::{BatchError, DecidedBatch, NewerVersion};
-use crate::consensus::apply::batch_size::{BATCH_ENTRIES, BatchSize};
-use crate::consensus::apply::engine_records::{EngineRecords, EngineState, read_version_and_level};
-use crate::consensus::apply::history::{Sums, add_commands, add_portable, add_replies, add_states};
-use crate::consensus::apply::machine::Machine;
-use crate::consensus::apply::progress::Progress;
-use crate::consensus::apply::replay_check::ReplayCheck;
-use crate::consensus::apply::replay_cost::ReplayCost;
-use crate::consensus::apply::sessions::Sessions;
-use crate::consensus::apply::skipped::Skipped;
-use crate::consensus::apply::snapshot_build::{
-    SnapshotBuild, blocking, failed, invalid, openraft_snapshot,
-};
-use crate::consensus::apply::term_gaps::TermGaps;
-use crate::consensus::apply::transaction::{Committed, Transaction};
-use crate::consensus::log::{Log, damaged};
-use crate::consensus::pace::{Load, Pace};
-use crate::consensus::types::{
+use crate::consensus::adapter::log::{Log, damaged};
+use crate::consensus::adapter::types::{
     LogId, Payload, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, position,
 };
-use crate::consensus::wire::{Malformed, read_tombstones};
+use crate::consensus::adapter::wire::{Malformed, read_tombstones};
+use crate::consensus::admission::pace::{Load, Pace};
+use crate::consensus::apply::batch::{BatchError, DecidedBatch, NewerVersion};
+use crate::consensus::apply::batch_size::{BATCH_ENTRIES, BatchSize};
+use crate::consensus::apply::progress::Progress;
+use crate::consensus::apply::snapshots::build::{
+    SnapshotBuild, blocking, failed, invalid, openraft_snapshot,
+};
+use crate::consensus::apply::snapshots::replay_cost::ReplayCost;
+use crate::consensus::apply::transaction::{Committed, Transaction};
+use crate::consensus::divergence::history::{
+    Sums, add_commands, add_portable, add_replies, add_states,
+};
+use crate::consensus::divergence::replay_check::ReplayCheck;
+use crate::consensus::machine::worker::Machine;
+use crate::consensus::records::engine_records::{
+    EngineRecords, EngineState, read_version_and_level,
+};
+use crate::consensus::records::skipped::Skipped;
+use crate::consensus::records::term_gaps::TermGaps;
+use crate::consensus::sessions::Sessions;
 use crate::runtime::fatal_error::FatalError;
 use crate::state_machine::{Entry, MachineError, OnDiskStateMachine};
 use crate::storage::replies::ReplyPage;

@@ -10,14 +10,14 @@ use openraft::entry::RaftEntry as _;
 use raft_core_base::disk::Disk;
 use telegraph_proto::raft as proto;
 
+use crate::consensus::adapter::types::LogEntry;
+use crate::consensus::adapter::wire::{decode_entry, encode_entry};
 use crate::consensus::apply::batch::DecidedBatch;
-use crate::consensus::apply::engine_records::EngineState;
 use crate::consensus::apply::records_of;
-use crate::consensus::apply::sessions::Sessions;
+use crate::consensus::records::engine_records::EngineState;
 use crate::consensus::replication::append_in::read_append;
 use crate::consensus::replication::append_stream::{read_reply, wire_request};
-use crate::consensus::types::LogEntry;
-use crate::consensus::wire::{decode_entry, encode_entry};
+use crate::consensus::sessions::Sessions;
 use crate::storage::snapshot::file::SnapshotFile;
 use crate::types::level::Readable;
 

@@ -7,13 +7,13 @@ use telegraph_proto::raft::KeyLimits;
 use tokio::sync::watch;
 
 use crate::consensus::Engine;
-use crate::consensus::apply::kept_store::KeptStore;
-use crate::consensus::apply::sessions::keys::growth::Usage;
-use crate::consensus::catch_up::{Report, Standing};
+use crate::consensus::peers::catch_up::{Report, Standing};
+use crate::consensus::sessions::keys::growth::Usage;
+use crate::consensus::start::kept_store::KeptStore;
 use crate::types::build_id::BuildId;
 
 impl Engine {
-    /// Takes a step of the audit (`apply/audit.rs`), as the leader.
+    /// Takes a step of the audit (`divergence/audit.rs`), as the leader.
     pub(crate) fn audit(&self) {
         let history = &self.progress.history;
         let fence = &self.guards.fence;

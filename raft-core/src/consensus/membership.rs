@@ -15,9 +15,10 @@ use telegraph_proto::raft as proto;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::consensus::refusal::FormError;
-use crate::consensus::types::{LogId, MemberInfo, node_of};
-use crate::consensus::{Engine, wire};
+use crate::consensus::Engine;
+use crate::consensus::adapter::types::{LogId, MemberInfo, node_of};
+use crate::consensus::adapter::wire;
+use crate::consensus::admission::refusal::FormError;
 use crate::types::level::Level;
 use crate::types::membership::{ChangeError, MemberRecord, Members, MembershipChange};
 

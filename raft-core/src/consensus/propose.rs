@@ -14,15 +14,15 @@ use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
 use crate::consensus::Engine;
-use crate::consensus::in_flight::{Applying, Permit};
-use crate::consensus::outbox::Outbox;
-use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
-use crate::consensus::pace::Pace;
-use crate::consensus::queued::Queued;
-use crate::consensus::refusal::NotLeading;
-use crate::consensus::responder::{Admit, Timed};
-use crate::consensus::rounds::Rounds;
-use crate::consensus::types::{CommittedLeader, LogId, Proposal, TypeConfig, position};
+use crate::consensus::adapter::queued::Queued;
+use crate::consensus::adapter::responder::{Admit, Timed};
+use crate::consensus::adapter::types::{CommittedLeader, LogId, Proposal, TypeConfig, position};
+use crate::consensus::admission::in_flight::{Applying, Permit};
+use crate::consensus::admission::outbox::Outbox;
+use crate::consensus::admission::outcome::{ProposalOutcome, SessionRejection};
+use crate::consensus::admission::pace::Pace;
+use crate::consensus::admission::refusal::NotLeading;
+use crate::consensus::admission::rounds::Rounds;
 
 /// Result of a proposal: the outcome of the command, or the reason why it certainly was not
 /// proposed.

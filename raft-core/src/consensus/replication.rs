@@ -5,7 +5,6 @@
 pub(crate) mod append_in;
 mod append_out;
 pub(crate) mod append_stream;
-pub(crate) mod clocks;
 mod commit_delay;
 pub(crate) mod network;
 pub(crate) mod peer;

@@ -22,10 +22,12 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::config::Config;
+use crate::consensus::adapter::types::{
+    LogId, StoredMembership, TypeConfig, Vote, position, record_of,
+};
 use crate::consensus::apply::Raft;
 use crate::consensus::apply::progress::Progress;
-use crate::consensus::leader_contact::{Contact, LeaderContact};
-use crate::consensus::types::{LogId, StoredMembership, TypeConfig, Vote, position, record_of};
+use crate::consensus::peers::leader_contact::{Contact, LeaderContact};
 use crate::types::status::{Role, Status};
 
 /// Minimum pause between two checks of a leader's silence.
@@ -375,7 +377,7 @@ fn at_least(applied: Position, published: Option<LogId>) -> Position {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::consensus::types::log_id;
+    use crate::consensus::adapter::types::log_id;
 
     #[test]
     fn a_position_that_is_published_late_is_never_behind_the_applied_one() {

@@ -15,14 +15,14 @@ use raft_core_base::log::{LogPosition, LogStore, MemoryLog, Record, Wal, WalConf
 use raft_core_wire::position::Position;
 use tempfile::TempDir;
 
+use crate::consensus::adapter::log::Log;
+use crate::consensus::adapter::types::{LogEntry, Payload, TypeConfig, Vote, log_id};
+use crate::consensus::adapter::wire::encode_entry;
 use crate::consensus::apply::Applier;
-use crate::consensus::apply::engine_records::EngineState;
-use crate::consensus::apply::history::History;
-use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::progress::Progress;
-use crate::consensus::log::Log;
-use crate::consensus::types::{LogEntry, Payload, TypeConfig, Vote, log_id};
-use crate::consensus::wire::encode_entry;
+use crate::consensus::divergence::history::History;
+use crate::consensus::machine::worker::Machine;
+use crate::consensus::records::engine_records::EngineState;
 use crate::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::consensus::Engine;
-use crate::consensus::refusal::FormError;
+use crate::consensus::admission::refusal::FormError;
 use crate::formation::cluster_plan::InitialMembers;
 use crate::formation::decision::{
     Decision, HelloResult, LocalNode, PeerState, clusters_of, decide,

@@ -5,7 +5,7 @@ use raft_core_wire::member::NodeId;
 use telegraph_proto::raft::HelloReply;
 
 use crate::consensus::Engine;
-use crate::consensus::apply::kept_store;
+use crate::consensus::start::kept_store;
 use crate::runtime::blocking::spawn_blocking;
 use crate::types::waiting::BlockReason;
 

@@ -8,7 +8,7 @@
 //! | [`WallClock`], `runtime/clock.rs` | the system's | one that is wrong, `testing/seeded.rs` |
 //! | [`RandomSource`], `runtime/random.rs` | the system's | a seeded one, `testing/seeded.rs` |
 //! | monotonic time | tokio's | tokio's, paused or simulated |
-//! | openraft's runtime and randomness | tokio | one alias, `consensus/runtime.rs` |
+//! | openraft's runtime and randomness | tokio | one alias, `consensus/adapter/runtime.rs` |
 //!
 //! A whole cluster repeats exactly if it also runs on one thread, in virtual time, and with seeded
 //! randomness of the operating system (`runtime/blocking.rs`, `testing/simulated.rs`): the program

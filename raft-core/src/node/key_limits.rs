@@ -7,8 +7,8 @@ use raft_core_wire::rpc::propose::{Propose as _, deadline};
 use telegraph_proto::raft as proto;
 use tokio::time::Instant;
 
-use crate::consensus::apply::sessions::keys::KEYS_MAX;
-use crate::consensus::apply::sessions::keys::growth::{is_automatic, is_grown};
+use crate::consensus::sessions::keys::KEYS_MAX;
+use crate::consensus::sessions::keys::growth::{is_automatic, is_grown};
 use crate::error::KeyLimitsError;
 use crate::node::Node;
 use crate::types::entry_kind::EngineEntry;

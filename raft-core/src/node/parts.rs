@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 use crate::config::Config;
 use crate::consensus::Engine;
-use crate::consensus::apply::machine::Machine;
+use crate::consensus::machine::worker::Machine;
 use crate::formation::state::FormationState;
 use crate::membership::client::MemberClient;
 use crate::node::storage::NodeStorage;

@@ -1,6 +1,6 @@
 //! Decides whether a node should get callers.
 
-use crate::consensus::catch_up::Standing;
+use crate::consensus::peers::catch_up::Standing;
 use crate::error::ReadError;
 use crate::node::Node;
 use crate::types::readiness::{Condition, Readiness};

@@ -8,7 +8,7 @@ use raft_core_wire::position::Position;
 use raft_core_wire::rpc::propose::deadline;
 use tokio::time::Instant;
 
-use crate::consensus::apply::machine::Machine;
+use crate::consensus::machine::worker::Machine;
 use crate::error::{ProposeError, ReadError};
 use crate::node::{Node, NodeInternals};
 use crate::reads::subscription::Subscription;

@@ -12,8 +12,8 @@ use tracing::Span;
 
 use crate::config::Config;
 use crate::consensus::Engine;
-use crate::consensus::apply::machine::Machine;
 use crate::consensus::lax_tables::LaxTables;
+use crate::consensus::machine::worker::Machine;
 use crate::formation::state::FormationState;
 use crate::identity::signing_key::SigningKey;
 use crate::identity::text_file::DataFiles;

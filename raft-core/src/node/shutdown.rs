@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::consensus::Engine;
-use crate::consensus::apply::machine::Machine;
+use crate::consensus::machine::worker::Machine;
 use crate::identity::DataDir;
 use crate::identity::retired::Retired;
 use crate::runtime::blocking::spawn_blocking;

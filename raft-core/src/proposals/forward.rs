@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::consensus::Engine;
-use crate::consensus::refusal::NotLeading;
+use crate::consensus::admission::refusal::NotLeading;
 use crate::error::ReadError;
 use crate::proposals::line::Offer;
 use crate::proposals::proposer::{Proposer, late, own_deadline};

@@ -9,7 +9,7 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::consensus::Engine;
-use crate::consensus::in_flight::Permit;
+use crate::consensus::admission::in_flight::Permit;
 use crate::types::entry_kind::EngineEntry;
 
 /// Longest pause between two attempts to submit the entry.

@@ -7,10 +7,10 @@ use telegraph_proto::raft as proto;
 use tokio::sync::Mutex;
 
 use crate::consensus::Engine;
-use crate::consensus::apply::sessions::keys::growth::is_automatic;
-use crate::consensus::in_flight::Permit;
+use crate::consensus::admission::in_flight::Permit;
+use crate::consensus::admission::refusal::NotLeading;
 use crate::consensus::propose::Submitted;
-use crate::consensus::refusal::NotLeading;
+use crate::consensus::sessions::keys::growth::is_automatic;
 
 #[derive(Debug, Default)]
 pub(crate) struct LimitsGate {

@@ -15,10 +15,10 @@ use telegraph_proto::raft::Command;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::consensus::in_flight::{Applying, Permit};
-use crate::consensus::outbox::Outbox;
+use crate::consensus::admission::in_flight::{Applying, Permit};
+use crate::consensus::admission::outbox::Outbox;
+use crate::consensus::admission::refusal::NotLeading;
 use crate::consensus::propose::{ProposalResult, Submitted};
-use crate::consensus::refusal::NotLeading;
 
 /// A lane, and the number of an arrival.
 type Place = (u32, u64);

@@ -20,12 +20,12 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::config::Config;
 use crate::consensus::Engine;
-use crate::consensus::apply::machine::Machine;
-use crate::consensus::in_flight::{InFlight, Permit};
-use crate::consensus::outbox::Outboxes;
-use crate::consensus::pace::Load;
+use crate::consensus::admission::in_flight::{InFlight, Permit};
+use crate::consensus::admission::outbox::Outboxes;
+use crate::consensus::admission::pace::Load;
+use crate::consensus::admission::refusal::NotLeading;
+use crate::consensus::machine::worker::Machine;
 use crate::consensus::propose::ProposalResult;
-use crate::consensus::refusal::NotLeading;
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::proposals::founding::Founding;

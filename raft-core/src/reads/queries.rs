@@ -24,7 +24,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::config::{Config, QUERY_STREAMS};
 use crate::consensus::Engine;
-use crate::consensus::apply::machine::Machine;
+use crate::consensus::machine::worker::Machine;
 use crate::reads::query_streams::QueryStreams;
 use crate::reads::waiting_queries::{WaitingQueries, WaitingQuery};
 use crate::runtime::blocking::spawn_blocking;

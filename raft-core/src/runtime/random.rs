@@ -1,7 +1,7 @@
 //! Random source abstraction, used for unique ids such as incarnations and snapshot names.
 //!
 //! It does not cover TLS, whose keys must never come from a test, openraft's election timeouts
-//! (`consensus/runtime.rs`), and the nonces of the write-ahead log, which belong to the disk
+//! (`consensus/adapter/runtime.rs`), and the nonces of the write-ahead log, which belong to the disk
 //! (`raft_core_base::disk::Disk`).
 
 #![cfg_attr(

@@ -5,7 +5,7 @@ use futures_util::stream::FuturesUnordered;
 use telegraph_proto::raft::Vote;
 use tonic::Status;
 
-use crate::consensus::apply::kept_store::UNRELATED;
+use crate::consensus::start::kept_store::UNRELATED;
 use crate::server::{DEFAULT_DEADLINE, Service};
 use crate::telemetry::event::Event;
 use crate::types::waiting::BlockReason;

@@ -19,9 +19,9 @@ use telegraph_proto::raft::{
 use tokio::time::{Instant, sleep_until};
 use tonic::{Status, Streaming};
 
-use crate::consensus::outbox::Outbox;
+use crate::consensus::admission::outbox::Outbox;
+use crate::consensus::admission::refusal::NotLeading;
 use crate::consensus::propose::ProposalResult;
-use crate::consensus::refusal::NotLeading;
 use crate::error::CallerRejected;
 use crate::proposals::line::{Offer, Pending};
 use crate::proposals::proposer::{Proposer, late};

@@ -6,7 +6,7 @@ use telegraph_proto::raft::{Position, ProposalRefused, ReadIndexReply, ReadIndex
 use tokio::time::timeout;
 use tonic::Status;
 
-use crate::consensus::refusal::NotLeading;
+use crate::consensus::admission::refusal::NotLeading;
 use crate::server::{Service, requested_timeout};
 use crate::telemetry::metrics::Rpc;
 use crate::transport::socket::Remote;

@@ -14,7 +14,7 @@ use raft_core_wire::position::Position;
 use raft_core_wire::schema::QueryTypes;
 use raft_core_wire::typed_reply::TypedReply;
 
-use crate::consensus::apply::recovery::applied_in;
+use crate::consensus::start::recovery::applied_in;
 use crate::state_machine::MachineInternals;
 use crate::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,

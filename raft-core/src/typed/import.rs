@@ -6,7 +6,7 @@ use std::path::Path;
 use raft_core_wire::member::ClusterId;
 use raft_core_wire::position::Position;
 
-use crate::consensus::apply::imported::capture;
+use crate::consensus::start::imported::capture;
 use crate::state_machine::OnDiskStateMachine;
 use crate::storage::offline::backup::BackupSummary;
 use crate::storage::offline::error::OfflineError;

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use crate::consensus::pace::{Load, Pace};
+use crate::consensus::admission::pace::{Load, Pace};
 
 /// Maximum number of entries in a batch. It is large enough to spread the cost of a transaction,
 /// and small enough that the first caller does not wait long for the last one.

@@ -20,9 +20,9 @@ use raft_core_wire::id::SessionId;
 use raft_core_wire::position::Position;
 use tokio::sync::watch;
 
+use crate::consensus::adapter::log::{damaged, entry_of};
+use crate::consensus::adapter::types::Payload;
 use crate::consensus::apply::progress::Progress;
-use crate::consensus::log::{damaged, entry_of};
-use crate::consensus::types::Payload;
 use crate::runtime::blocking::spawn_blocking;
 use crate::storage::replies::ReplyPage;
 use crate::types::applied_command::AppliedCommand;
@@ -217,7 +217,7 @@ impl LogFollower {
 }
 
 /// Returns the command of an entry, or `None` for entries that only the engine uses.
-pub(super) fn change(record: Record) -> io::Result<Option<AppliedCommand>> {
+pub(crate) fn change(record: Record) -> io::Result<Option<AppliedCommand>> {
     let position = Position { term: record.term, index: record.index };
     let Payload::Normal(proposal) = entry_of(record)?.payload else { return Ok(None) };
     let command = proposal.command().map_err(damaged)?;

@@ -13,10 +13,11 @@ use telegraph_proto::raft as proto;
 use telegraph_test_support::until_within;
 
 use super::*;
-use crate::consensus::apply::history::History;
+use crate::consensus::adapter::types::{LogEntry, Proposal, log_id};
+use crate::consensus::adapter::wire::wire_stored;
+use crate::consensus::divergence::history::History;
+use crate::consensus::start::recovery::recover;
 use crate::consensus::tests::kept;
-use crate::consensus::types::{LogEntry, Proposal, log_id};
-use crate::consensus::wire::wire_stored;
 use crate::error::StartError;
 use crate::state_machine::{
     Declaration, Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
@@ -178,9 +179,8 @@ async fn a_state_that_contains_newer_commands_is_neither_opened_nor_received() {
     log.purge(LogPosition { term: 1, index: 8 }, Box::new(|_| ()));
     let machine_with_it = Slow { index: 9, version: 2, begun: begun.clone(), go_on: None };
     for machine in [&machine, &Machine::start(machine_with_it, Default::default()).unwrap()] {
-        let error = recovery::recover(machine, &log, Some(&newer), Readable::upto(1), None)
-            .await
-            .unwrap_err();
+        let error =
+            recover(machine, &log, Some(&newer), Readable::upto(1), None).await.unwrap_err();
         assert!(matches!(&error, StartError::TooNew(_)), "{error}");
         assert!(error.to_string().contains("the state at T1-I9 has version 2"), "{error}");
     }

@@ -8,11 +8,11 @@ use raft_core_wire::position::Position;
 
 use crate::consensus::apply::batch::DecidedBatch;
 use crate::consensus::apply::progress::Progress;
-use crate::consensus::apply::replay_check::ReplayCheck;
-use crate::consensus::apply::sessions::SessionChanges;
-use crate::consensus::apply::sessions::record::RecordChange;
-use crate::consensus::apply::skipped::SkippedChange;
-use crate::consensus::apply::trial;
+use crate::consensus::divergence::replay_check::ReplayCheck;
+use crate::consensus::records::skipped::SkippedChange;
+use crate::consensus::records::trial;
+use crate::consensus::sessions::SessionChanges;
+use crate::consensus::sessions::record::RecordChange;
 use crate::state_machine::{MachineError, OnDiskStateMachine};
 use crate::types::changed_reply::ChangedReply;
 

@@ -18,16 +18,16 @@ use raft_core_wire::stop_reason::StopReason;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{Instant, timeout_at};
 
+use crate::consensus::adapter::runtime::Runtime;
+use crate::consensus::adapter::types::{
+    LogId, MemberInfo, StoredMembership, TypeConfig, node_of, position, record_of,
+};
 use crate::consensus::apply::Raft;
 use crate::consensus::membership::checks::{
     check_learner, check_member, check_new, check_taken, check_voter, is_correction,
 };
 use crate::consensus::membership::versions::{JoiningGuard, Reader, Versions};
-use crate::consensus::runtime::Runtime;
 use crate::consensus::status::{CallView, EngineView};
-use crate::consensus::types::{
-    LogId, MemberInfo, StoredMembership, TypeConfig, node_of, position, record_of,
-};
 use crate::types::membership::{ChangeError, MemberRecord, Members, MembershipChange, Unsuitable};
 
 type ChangeMembersRequest = ChangeMembers<NodeId, MemberInfo>;

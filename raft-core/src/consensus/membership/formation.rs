@@ -10,8 +10,8 @@ use raft_core_wire::member::NodeId;
 use raft_core_wire::position::Position;
 
 use crate::consensus::Engine;
-use crate::consensus::refusal::FormError;
-use crate::consensus::types::{LogEntry, MemberInfo, Membership, Payload, Vote, log_id};
+use crate::consensus::adapter::types::{LogEntry, MemberInfo, Membership, Payload, Vote, log_id};
+use crate::consensus::admission::refusal::FormError;
 
 /// Stands in for a leader while a cluster is formed at a term from the clock.
 const NO_LEADER: NodeId = NodeId::MAX;

@@ -23,19 +23,19 @@ use telegraph_proto::raft as proto;
 use telegraph_proto::raft::append_reply::Result as Reply;
 use tonic::Status;
 
-use crate::consensus::apply::Raft;
-use crate::consensus::apply::progress::Progress;
-use crate::consensus::catch_up::{CatchUp, Report};
-use crate::consensus::guards::Guards;
-use crate::consensus::leader_contact::LeaderContact;
-use crate::consensus::log::{Log, id_of};
-use crate::consensus::log_clock::LogClock;
-use crate::consensus::log_filter::LogScope;
-use crate::consensus::types::{LogEntry, LogId, Payload, TypeConfig, Vote, position};
-use crate::consensus::wire::{
+use crate::consensus::adapter::log::{Log, id_of};
+use crate::consensus::adapter::log_filter::LogScope;
+use crate::consensus::adapter::types::{LogEntry, LogId, Payload, TypeConfig, Vote, position};
+use crate::consensus::adapter::wire::{
     Malformed, decode_entry, read_log_id_option, read_position, read_vote, wire_log_id,
     wire_position, wire_vote,
 };
+use crate::consensus::apply::Raft;
+use crate::consensus::apply::progress::Progress;
+use crate::consensus::guards::Guards;
+use crate::consensus::peers::catch_up::{CatchUp, Report};
+use crate::consensus::peers::leader_contact::LeaderContact;
+use crate::consensus::time::log_clock::LogClock;
 use crate::identity::high_water::LostEntries;
 use crate::runtime::blocking::spawn_blocking;
 use crate::telemetry::event::Event;
@@ -360,8 +360,8 @@ fn raft_storage(error: std::io::Error) -> Status {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::consensus::types::{Proposal, log_id};
-    use crate::consensus::wire::encode_entry;
+    use crate::consensus::adapter::types::{Proposal, log_id};
+    use crate::consensus::adapter::wire::encode_entry;
     use openraft::entry::RaftEntry as _;
 
     fn encoded(term: u64, index: u64) -> Bytes {

@@ -17,11 +17,11 @@ use openraft::raft::{AppendError, AppendResult};
 use tokio::sync::MutexGuard;
 use tokio::time::Instant;
 
+use crate::consensus::adapter::types::{LogId, TypeConfig, position};
 use crate::consensus::replication::append_stream::{AppendStream, Request};
 use crate::consensus::replication::commit_delay::CommitDelay;
 use crate::consensus::replication::peer::{CallError, PeerClient};
 use crate::consensus::replication::seed;
-use crate::consensus::types::{LogId, TypeConfig, position};
 use crate::runtime::planted::PlantedBug;
 use crate::transport::channels::STREAM_WINDOW_BYTES;
 

@@ -13,12 +13,12 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use crate::consensus::replication::peer::{CallError, PeerClient, malformed};
-use crate::consensus::types::{LogId, TypeConfig, position};
-use crate::consensus::wire::{
+use crate::consensus::adapter::types::{LogId, TypeConfig, position};
+use crate::consensus::adapter::wire::{
     Malformed, encode_entry, read_log_id, read_log_id_option, read_vote, wire_log_id,
     wire_position, wire_vote,
 };
+use crate::consensus::replication::peer::{CallError, PeerClient, malformed};
 use crate::telemetry::event::Event;
 
 /// Interval at which a member is sent checksums of the applied commands.
@@ -224,7 +224,7 @@ mod tests {
     use raft_core_wire::position::Position;
 
     use super::*;
-    use crate::consensus::types::log_id;
+    use crate::consensus::adapter::types::log_id;
 
     #[test]
     fn an_empty_log_is_a_hint_and_silence_is_none() {

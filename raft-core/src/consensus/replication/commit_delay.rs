@@ -12,7 +12,7 @@ use futures_util::{Stream, StreamExt as _};
 use openraft::raft::AppendEntriesRequest;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use crate::consensus::types::TypeConfig;
+use crate::consensus::adapter::types::TypeConfig;
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
@@ -110,7 +110,7 @@ impl<S: Stream<Item = Request> + Unpin> Stream for CommitDelay<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::consensus::types::{LogEntry, Payload, Vote, log_id};
+    use crate::consensus::adapter::types::{LogEntry, Payload, Vote, log_id};
     use futures_util::FutureExt as _;
     use openraft::entry::RaftEntry as _;
     use raft_core_wire::position::Position;

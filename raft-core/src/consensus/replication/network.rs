@@ -22,11 +22,11 @@ use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory};
 use raft_core_wire::member::NodeId;
 use telegraph_proto::raft as proto;
 
+use crate::consensus::adapter::types::{MemberInfo, Snapshot, TypeConfig, Vote, record_of};
+use crate::consensus::adapter::wire::{read_log_id_option, read_vote, wire_log_id, wire_vote};
 use crate::consensus::replication::append_stream::AppendStream;
 use crate::consensus::replication::peer::{CallError, OutboundCalls, PeerClient, malformed};
 use crate::consensus::replication::{append_out, seed, send_snapshot};
-use crate::consensus::types::{MemberInfo, Snapshot, TypeConfig, Vote, record_of};
-use crate::consensus::wire::{read_log_id_option, read_vote, wire_log_id, wire_vote};
 use crate::storage::snapshot::file::SnapshotFile;
 
 /// Delay before another attempt to reach an unreachable member. It is short, because the member may

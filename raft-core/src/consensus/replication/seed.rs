@@ -12,10 +12,10 @@ use openraft::RPCTypes;
 use openraft::errors::Unreachable;
 use openraft::raft::AppendError;
 
+use crate::consensus::adapter::types::{TypeConfig, Vote, log_id};
 use crate::consensus::replication::append_stream::{AppendStream, Request};
 use crate::consensus::replication::peer::{CallError, PeerClient};
 use crate::consensus::replication::send_snapshot;
-use crate::consensus::types::{TypeConfig, Vote, log_id};
 use crate::storage::snapshot::file::SnapshotFile;
 
 /// Precedes the first entry of the log. The member skips the entries that the snapshot contains.

@@ -11,9 +11,9 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Code;
 
+use crate::consensus::adapter::types::{TypeConfig, Vote};
+use crate::consensus::adapter::wire::{read_vote, wire_vote};
 use crate::consensus::replication::peer::{CallError, PeerClient, malformed};
-use crate::consensus::types::{TypeConfig, Vote};
-use crate::consensus::wire::{read_vote, wire_vote};
 use crate::runtime::blocking::spawn_blocking;
 use crate::storage::snapshot::chunk::SnapshotBody;
 use crate::storage::snapshot::file::SnapshotFile;

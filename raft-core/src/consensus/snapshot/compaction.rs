@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::consensus::apply::Raft;
-use crate::consensus::apply::volume::Volume;
+use crate::consensus::apply::snapshots::volume::Volume;
 use crate::runtime::task_errors::TaskErrors;
 use crate::runtime::tasks::blocking;
 use crate::storage::disk_space::LowDisk;

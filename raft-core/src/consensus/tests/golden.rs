@@ -16,11 +16,11 @@ use raft_core_wire::position::Position;
 use telegraph_proto::raft as proto;
 
 use super::*;
-use crate::consensus::apply::engine_records::EngineRecords;
-use crate::consensus::types::{
+use crate::consensus::adapter::types::{
     LogEntry, LogId, Membership, Payload, Proposal, StoredMembership, Vote, log_id, node_of,
 };
-use crate::consensus::wire::{decode_entry, encode_entry};
+use crate::consensus::adapter::wire::{decode_entry, encode_entry};
+use crate::consensus::records::engine_records::EngineRecords;
 use crate::types::level::Level;
 use crate::types::membership::MemberRecord;
 

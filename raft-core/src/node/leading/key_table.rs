@@ -7,7 +7,7 @@ use telegraph_proto::raft::KeyLimits;
 use tokio::time::sleep;
 
 use crate::consensus::Engine;
-use crate::consensus::apply::sessions::keys::growth::Usage;
+use crate::consensus::sessions::keys::growth::Usage;
 use crate::node::leading::lead::Lead;
 use crate::node::leading::task::Leading;
 use crate::types::entry_kind::EngineEntry;

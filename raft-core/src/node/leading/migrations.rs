@@ -9,7 +9,7 @@ use raft_core_wire::rpc::propose::deadline;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::consensus::apply::machine::Machine;
+use crate::consensus::machine::worker::Machine;
 use crate::membership::client::MemberClient;
 use crate::node::leading::lead::Lead;
 use crate::node::leading::task::{Leading, PATIENCE};

@@ -9,7 +9,7 @@ use raft_core_base::log::LogStore;
 use tokio::time::sleep;
 
 use crate::consensus::Engine;
-use crate::consensus::apply::machine::Machine;
+use crate::consensus::machine::worker::Machine;
 use crate::runtime::blocking::spawn_blocking;
 
 /// Pause after an attempt, which may have encoded much of the state.

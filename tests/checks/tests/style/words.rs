@@ -79,8 +79,21 @@ const NAMED: [Named; 10] = [
     Named {
         words: &["openraft"],
         below: EVERYWHERE,
-        allowed: &["raft-core/src/consensus"],
-        why: "consensus",
+        allowed: &[
+            "raft-core/src/consensus.rs",
+            "raft-core/src/consensus/adapter/",
+            "raft-core/src/consensus/apply",
+            "raft-core/src/consensus/fuzzing.rs",
+            "raft-core/src/consensus/leadership/",
+            "raft-core/src/consensus/membership",
+            "raft-core/src/consensus/propose.rs",
+            "raft-core/src/consensus/replication/",
+            "raft-core/src/consensus/snapshot/",
+            "raft-core/src/consensus/start/",
+            "raft-core/src/consensus/status.rs",
+            "raft-core/src/consensus/tests",
+        ],
+        why: "only the parts of consensus that adapt it",
     },
     Named {
         words: &["SystemTime", "Instant", "getrandom", "rand", "tonic", "axum"],
@@ -175,7 +188,10 @@ fn a_library_outside_its_place_is_found_and_a_comment_is_not() {
     let elsewhere = found(check_named, "identity-store/src/store.rs", text);
     assert_eq!(elsewhere, ["identity-store/src/store.rs:2 `sled` is named here: one file"]);
     let text = "use openraft::Raft;\n";
-    assert_eq!(found(check_named, "raft-core/src/consensus/log.rs", text), Vec::<String>::new());
+    assert_eq!(
+        found(check_named, "raft-core/src/consensus/adapter/log.rs", text),
+        Vec::<String>::new()
+    );
     assert_eq!(found(check_named, "raft-core/src/node.rs", text).len(), 1);
     assert_eq!(found(check_named, "raft-core/src/lib.rs", "pub use consensus::Log;\n").len(), 1);
     assert_eq!(found(check_named, "bins/client/src/a.rs", "fn f(d: redb::Database) {}").len(), 1);

@@ -1,7 +1,7 @@
 use openraft::entry::RaftEntry as _;
 
 use super::*;
-use crate::consensus::types::{Proposal, log_id};
+use crate::consensus::adapter::types::{Proposal, log_id};
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
 

@@ -4,9 +4,9 @@ use raft_core_base::log::MemoryLog;
 use telegraph_proto::raft as proto;
 
 use super::*;
-use crate::consensus::apply::history::History;
-use crate::consensus::types::{LogEntry, Proposal, log_id};
-use crate::consensus::wire::encode_entry;
+use crate::consensus::adapter::types::{LogEntry, Proposal, log_id};
+use crate::consensus::adapter::wire::encode_entry;
+use crate::consensus::divergence::history::History;
 use crate::error::SubscriptionError;
 use crate::reads::subscription::Subscription;
 
