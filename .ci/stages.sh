@@ -32,7 +32,7 @@ stage_lint() {
 stage_scripts() {
   git rev-parse || missing "a git clone"
   need shellcheck shellcheck
-  linted '*.sh' .ci/run .ci/clippy | xargs shellcheck --external-sources
+  linted '*.sh' .ci/run .ci/clippy .ci/timed | xargs shellcheck --external-sources
   deploy/test-guards.sh
   need mypy mypy
   linted '*.py' | xargs --no-run-if-empty mypy --strict --cache-dir "$tools/mypy"
@@ -47,7 +47,14 @@ stage_tests() {
   env -u LC_ALL -u LC_MESSAGES LANG=es_ES.UTF-8 TZ='<+1345>-13:45' NO_COLOR=1 TOKIO_WORKER_THREADS=32 \
     {http,https,all}_proxy=$nowhere {HTTP,HTTPS,ALL}_PROXY=$nowhere TELEGRAPH_PROXY=$nowhere \
     TELEGRAPH_JSON=on TELEGRAPH_LANGUAGE=es TELEGRAPH_{CONFIG,PROFILE,DATA_DIR,CA}=/nonexistent \
-    TELEGRAPH_{TIMEOUT,LISTEN,MANAGER,LEASE}='not valid' cargo test --locked
+    TELEGRAPH_{TIMEOUT,LISTEN,MANAGER,LEASE}='not valid' \
+    TEST_TIMES=$scratch/times cargo test --locked --config "target.'cfg(unix)'.runner = '.ci/timed'"
+
+  echo "the test programs that took a second or more:"
+  sort -rn "$scratch/times" | awk 'BEGIN { print "  wall    CPU  program" }
+    { wall += $1; cpu += $2 + $3 }
+    $1 >= 1 { printf "%6.1f %6.1f  %s\n", $1, $2 + $3, $4 }
+    END { printf "%6.1f %6.1f  all\n", wall, cpu }'
 }
 
 stage_tool_tests() {
@@ -206,10 +213,10 @@ stage_full_disks() {
   unshare --mount cargo test --locked --test client --test manager -- --ignored a_full_disk
 }
 
-# Tables with default settings, within a limit of memory.
+# Tables with default settings, within a limit of memory. Either version of control groups serves.
 stage_small_container() {
   need_compiler
-  [[ -w /sys/fs/cgroup/memory/tasks ]] || missing "root, and control groups of version 1"
+  ((EUID == 0)) || missing "root, to limit memory"
   run_ignored small-container
 }
 

@@ -19,6 +19,9 @@ use super::process::{child_arguments, start_child};
 
 const MIB: usize = 1 << 20;
 
+/// Where Linux has its control groups.
+const GROUPS: &str = "/sys/fs/cgroup";
+
 /// Size of the default table of idempotency keys.
 const KEYS: u64 = 131_072;
 
@@ -97,26 +100,59 @@ async fn start_stores_side_by_side() {
     println!("all sizes are right");
 }
 
-/// A control group of version 1 with a limit of memory, and one without a limit within it.
+/// A control group with a limit of memory, and one without a limit within it.
 struct Container {
     outer: PathBuf,
     inner: PathBuf,
 }
 
 impl Container {
-    /// Creates it below the group of this process, whose limits thus still apply.
+    /// Creates it in the version of control groups that has this machine's memory controller.
     fn of(bytes: usize) -> Container {
         let groups = fs::read_to_string("/proc/self/cgroup").unwrap();
-        let (_, own) = groups.lines().find_map(|line| line.split_once(":memory:/")).unwrap();
-        let name = format!("tables-{}-{bytes}", std::process::id());
-        let outer = Path::new("/sys/fs/cgroup/memory").join(own).join(name);
-        fs::create_dir(&outer).unwrap();
+        let own = |prefix| groups.lines().find_map(|line| Some(line.split_once(prefix)?.1));
+        match own(":memory:/") {
+            Some(own) => Container::of_version_1(own, bytes),
+            None => Container::of_version_2(own("0::/").unwrap(), bytes),
+        }
+    }
 
-        let container = Container { inner: outer.join("service"), outer };
-        fs::write(container.outer.join("memory.limit_in_bytes"), bytes.to_string()).unwrap();
-        fs::write(container.outer.join("memory.swappiness"), "0").unwrap();
-        fs::create_dir(&container.inner).unwrap();
+    /// Creates it below the group of this process, whose limits thus still apply.
+    fn of_version_1(own: &str, bytes: usize) -> Container {
+        let container = Container::below(&Path::new(GROUPS).join("memory").join(own), bytes);
+        container.set("memory.limit_in_bytes", bytes);
+        container.set("memory.swappiness", 0);
         container
+    }
+
+    /// A group with processes cannot limit others below it, so this takes the nearest that can.
+    fn of_version_2(own: &str, bytes: usize) -> Container {
+        let limits_memory = |group: &&Path| {
+            let controllers = fs::read_to_string(group.join("cgroup.subtree_control"));
+            controllers.is_ok_and(|names| names.contains("memory"))
+        };
+        let own = Path::new(GROUPS).join(own);
+        let parent = own.ancestors().find(limits_memory).expect("a group with a memory controller");
+
+        let container = Container::below(parent, bytes);
+        container.set("memory.max", bytes);
+        container.set("cgroup.subtree_control", "+memory");
+        // A kernel that does not count swap lacks this file.
+        if container.outer.join("memory.swap.max").exists() {
+            container.set("memory.swap.max", 0);
+        }
+        container
+    }
+
+    fn below(parent: &Path, bytes: usize) -> Container {
+        let outer = parent.join(format!("tables-{}-{bytes}", std::process::id()));
+        let inner = outer.join("service");
+        fs::create_dir_all(&inner).unwrap();
+        Container { outer, inner }
+    }
+
+    fn set(&self, file: &str, value: impl ToString) {
+        fs::write(self.outer.join(file), value.to_string()).unwrap();
     }
 
     /// Starts a child that calls [`start_in_container`].
