@@ -55,19 +55,18 @@ fn fill(
 ) -> io::Result<()> {
     // Xorshift is random enough to defeat compression.
     let mut state = disk.nonce() | 1;
-    let mut block = Vec::new();
+    let mut block = vec![0; BLOCK_BYTES as usize];
     let mut at = 0;
     while at < bytes {
-        let next = BLOCK_BYTES.min(bytes - at);
-        block.clear();
-        while (block.len() as u64) < next {
+        for word in block.as_chunks_mut::<8>().0 {
             state ^= state << 13;
             state ^= state >> 7;
             state ^= state << 17;
-            block.extend_from_slice(&state.to_le_bytes());
+            *word = state.to_le_bytes();
         }
-        block.truncate(usize::try_from(next).map_err(io::Error::other)?);
-        write(&block, at)?;
+
+        let next = BLOCK_BYTES.min(bytes - at);
+        write(block.split_at(next as usize).0, at)?;
         at += next;
     }
     Ok(())
