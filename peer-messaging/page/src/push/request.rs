@@ -1,6 +1,6 @@
 //! One request to a push service (RFC 8030, section 5).
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use peer_messaging::reach::Proxy;
 use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER};
@@ -8,7 +8,6 @@ use reqwest::redirect::Policy;
 use reqwest::{Client, Response, Url};
 use telegraph_interface::text::escape::on_one_line;
 use telegraph_proto::diagnosis::with_causes;
-use telegraph_sdk::internal::unix_ms;
 
 /// Time limit for a request. Only later notifications of the same browser wait for it.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -114,10 +113,8 @@ fn client(is_local: bool) -> reqwest::Result<Client> {
 
 /// Parses the header `Retry-After`, which has seconds or a date.
 pub(super) fn parse_pause(text: &str) -> Option<Duration> {
-    let pause = text.parse().ok().map(Duration::from_secs).or_else(|| {
-        let end_ms = jiff::fmt::rfc2822::parse(text).ok()?.timestamp().as_millisecond();
-        u64::try_from(end_ms).ok()?.checked_sub(unix_ms()).map(Duration::from_millis)
-    });
+    let until = || httpdate::parse_http_date(text).ok()?.duration_since(SystemTime::now()).ok();
+    let pause = text.parse().ok().map(Duration::from_secs).or_else(until);
     pause.map(|it| it.min(LONGEST_PAUSE))
 }
 
