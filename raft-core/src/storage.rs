@@ -1,5 +1,5 @@
-//! Snapshots, disk space and backups. Votes and entries are encoded by `consensus/adapter/log.rs` and
-//! written by `base/src/log/`; the identity files are in `identity.rs`.
+//! Snapshots, disk space and backups. Votes and entries are encoded by `consensus/adapter/log.rs`
+//! and written by `base/src/log/`; the identity files are in `identity.rs`.
 //!
 //! - `log_opener.rs` opens the log, which is in `raft-core-base`, as is the disk below it.
 //!   `consensus/adapter/log.rs` uses it.
@@ -10,7 +10,7 @@
 //! - `offline.rs`: files of a stopped node, and backup files.
 //! - `live_backup.rs`: the backup of a running node.
 //!
-//! May use `config`, `error`, `identity`, `runtime`.
+//! May use `config`, `error`, `identity`, `runtime`, `types`.
 
 pub(crate) mod disk_space;
 pub(crate) mod disk_speed;

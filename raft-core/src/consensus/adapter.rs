@@ -1,6 +1,7 @@
 //! openraft's types, runtime and log, as this crate supplies them.
 //!
-//! - `types.rs`, `settings.rs`, `runtime.rs`, `log_filter.rs`: openraft as this crate configures it.
+//! - `types.rs`, `settings.rs`, `runtime.rs`, `log_filter.rs`: openraft as this crate configures
+//!   it.
 //! - `wire.rs`: converts its types to messages.
 //! - `log.rs`: the log, on top of `raft_core_base::log::LogStore`. It also persists votes and the
 //!   committed pointer.

@@ -42,9 +42,7 @@ use crate::consensus::divergence::history::{
 };
 use crate::consensus::divergence::replay_check::ReplayCheck;
 use crate::consensus::machine::worker::Machine;
-use crate::consensus::records::engine_records::{
-    EngineRecords, EngineState, read_version_and_level,
-};
+use crate::consensus::records::engine_records::{EngineRecords, EngineState};
 use crate::consensus::records::skipped::Skipped;
 use crate::consensus::records::term_gaps::TermGaps;
 use crate::consensus::sessions::Sessions;
@@ -55,7 +53,7 @@ use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::SnapshotFile;
 use crate::storage::snapshot::offer::SnapshotOffers;
 use crate::telemetry::observer::Observer;
-use crate::types::level::Readable;
+use crate::types::level::{Readable, StoredVersion};
 
 /// openraft node with this crate's state machine.
 pub(crate) type Raft = openraft::Raft<TypeConfig, Applier>;
@@ -495,7 +493,11 @@ pub(crate) async fn restore(
 /// Reads the records of the engine from a snapshot.
 pub(crate) fn records_of(file: &SnapshotFile) -> Result<EngineRecords, Malformed> {
     let snapshot = openraft_snapshot(file.clone())?;
-    let (version, level) = read_version_and_level(file.meta.command_version, file.meta.level);
+    let stored = StoredVersion {
+        word: file.meta.command_version,
+        beside_level: file.meta.version_beside_level,
+    };
+    let (version, level) = stored.read();
     Ok(EngineRecords {
         applied: snapshot.meta.last_log_id,
         membership: snapshot.meta.last_membership,

@@ -1,8 +1,8 @@
 //! The fence of a replica whose state has differed from that of a majority.
 //!
 //! A fenced node answers no caller and sends no snapshot. Its log is not in doubt, so it still
-//! replicates and votes. `consensus/divergence/audit.rs` decides, and `node/monitor/fence.rs` keeps the
-//! file up to date.
+//! replicates and votes. `consensus/divergence/audit.rs` decides, and `node/monitor/fence.rs` keeps
+//! the file up to date.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};

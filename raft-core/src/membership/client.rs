@@ -171,8 +171,8 @@ impl MemberClient {
     }
 }
 
-/// Refuses a member of a release before 0.2.0, whichever side has sent the hello. A leader sends its
-/// log only to members that have passed this check, so nothing else has to mind those releases.
+/// Refuses a member of a release before 0.2.0, whichever side has sent the hello. A leader sends
+/// its log only to members that have passed this check, so nothing else has to mind those releases.
 pub(crate) fn check_release(member: NodeId, release: u32) -> Result<(), CallerRejected> {
     if release < RELEASE { Err(CallerRejected::TooOld(member)) } else { Ok(()) }
 }

@@ -163,15 +163,19 @@ impl MemberRegistry {
     }
 
     /// Returns `true` if the membership has an outdated record of the member, as far as this node
-    /// knows. Its level counts only if the membership has any, because 0.2.0 records none.
+    /// knows. Its level does not count.
     pub(crate) fn is_listed_wrongly(&self, id: NodeId) -> bool {
-        let Some(right) = self.corrections().into_iter().find(|it| it.member.id == id) else {
-            return false;
-        };
-        let members = self.known_members();
-        let has_levels = members.listed.values().any(|record| record.level > Level::FIRST);
-        has_levels
-            || members.listed.get(&id) != Some(&MemberRecord { level: Level::FIRST, ..right })
+        let right = self.corrections().into_iter().find(|record| record.member.id == id);
+        let both = right.zip(self.listed(id));
+        both.is_some_and(|(right, listed)| listed != MemberRecord { level: listed.level, ..right })
+    }
+
+    /// Returns `true` if the membership has another level for this node, and a leader would correct
+    /// that. One of 0.2.0 would not.
+    pub(crate) fn awaits_level_from(&self, leader: NodeId) -> bool {
+        let level_of = |id| self.listed(id).map(|record| record.level);
+        let is_outdated = level_of(self.identity.node_id).is_some_and(|it| it != self.own.level);
+        is_outdated && level_of(leader) > Some(Level::FIRST)
     }
 
     /// Record of the node in the membership.

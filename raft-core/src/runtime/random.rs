@@ -1,8 +1,8 @@
 //! Random source abstraction, used for unique ids such as incarnations and snapshot names.
 //!
 //! It does not cover TLS, whose keys must never come from a test, openraft's election timeouts
-//! (`consensus/adapter/runtime.rs`), and the nonces of the write-ahead log, which belong to the disk
-//! (`raft_core_base::disk::Disk`).
+//! (`consensus/adapter/runtime.rs`), and the nonces of the write-ahead log, which belong to the
+//! disk (`raft_core_base::disk::Disk`).
 
 #![cfg_attr(
     not(feature = "testing"),

@@ -5,6 +5,7 @@ use std::assert_matches;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
+use raft_core::error::ProposeError::VersionNotReadable;
 use raft_core::error::{ProposeError, StartError};
 use raft_core::internal::Level;
 use raft_core::membership::NodeId;
@@ -74,14 +75,14 @@ async fn a_new_cluster_records_the_level_of_this_release() {
 async fn a_level_waits_for_the_last_member_and_again_after_its_rollback() {
     let mixed = Mixed::with_upgraded(&[1, 2]).await;
     mixed.held_back_by(&[3]).await;
-    assert_matches!(mixed.begin().await, Err(ProposeError::VersionNotReadable { by, .. }) if by == [3]);
+    assert_matches!(mixed.begin().await, Err(VersionNotReadable { by, .. }) if by == [3]);
 
     mixed.restart(3, NEXT).await;
     mixed.held_back_by(&[]).await;
 
     mixed.restart(2, Level::PRESENT).await;
     mixed.held_back_by(&[2]).await;
-    assert_matches!(mixed.begin().await, Err(ProposeError::VersionNotReadable { by, .. }) if by == [2]);
+    assert_matches!(mixed.begin().await, Err(VersionNotReadable { by, .. }) if by == [2]);
 
     mixed.restart(2, NEXT).await;
     mixed.held_back_by(&[]).await;
@@ -139,7 +140,7 @@ async fn a_build_below_the_level_of_its_state_snapshot_or_log_is_refused_and_los
         let before = cluster.kept(3).commands();
         mixed.install(3, Level::PRESENT);
         let refusal = cluster.try_start(3).await.unwrap_err();
-        assert_matches!(&refusal, StartError::TooNew(why) if why.to_string().contains("has level 2"));
+        assert_matches!(refusal, StartError::TooNew(why) if why.to_string().contains("level 2"));
         assert_eq!(cluster.kept(3).commands(), before);
 
         mixed.install(3, NEXT);

@@ -21,7 +21,8 @@ use tonic_prost::ProstCodec;
 use super::harness::{Cluster, event, steady_but};
 use super::proxy::Mode;
 
-/// Stands in front of a member. It passes hellos on with another `release`, and counts all other calls.
+/// Stands in front of a member. It passes hellos on with another `release`, and counts all other
+/// calls.
 #[derive(Clone)]
 struct Disguise {
     member: RaftServiceClient<Channel>,

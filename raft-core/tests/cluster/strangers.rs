@@ -44,7 +44,7 @@ async fn codes(cluster: &Cluster, caller: Option<proto::Caller>) -> Vec<(&'stati
     let transfer = proto::TransferLeaderRequest { caller: caller.clone(), ..Default::default() };
     let propose = proto::ProposeStreamRequest { caller: caller.clone(), ..Default::default() };
     let read = proto::ReadIndexRequest { caller: caller.clone(), deadline_ms: 100 };
-    let hello = proto::HelloRequest { caller, ..Default::default() };
+    let hello = proto::HelloRequest { caller, release: 1, ..Default::default() };
     let one = |append| stream::iter([append]);
     let code = |result: Result<(), tonic::Status>| result.err().map_or(Code::Ok, |s| s.code());
     vec![
@@ -66,7 +66,8 @@ async fn every_method_refuses_strangers_before_anything_else() {
     cluster.start(1).await;
     // After this first contact, the caller is known as member 2.
     let mut raw = client(&cluster, 1).await;
-    let hello = proto::HelloRequest { caller: Some(caller(&cluster)), ..Default::default() };
+    let hello =
+        proto::HelloRequest { caller: Some(caller(&cluster)), release: 1, ..Default::default() };
     let reply = raw.hello(hello).await.unwrap().into_inner();
     assert!(reply.fresh);
     assert_eq!(reply.bootstrap_expect, 3);

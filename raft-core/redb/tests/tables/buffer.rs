@@ -216,7 +216,7 @@ fn only_a_start_after_a_clean_stop_decodes_no_row() {
         store
     };
     apply(&mut open(stopped.path(), 0), &[1_u8, 2, 3, 2]).unwrap();
-    let store = open(stopped.path(), 0);
+    let mut store = open(stopped.path(), 0);
     std::fs::copy(stopped.path().join("tables.redb"), killed.path().join("tables.redb")).unwrap();
     assert_eq!(
         open(killed.path(), 2).internal().state_checksums(),

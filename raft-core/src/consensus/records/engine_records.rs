@@ -14,7 +14,7 @@ use crate::consensus::records::skipped::Skipped;
 use crate::consensus::records::term_gaps::TermGaps;
 use crate::consensus::sessions::Sessions;
 use crate::runtime::planted::PlantedBug;
-use crate::types::level::Level;
+use crate::types::level::{Level, StoredVersion};
 
 /// Key of the last applied entry, an encoded `Position`. Absent before the first entry.
 const POSITION: &[u8] = b"position";
@@ -26,8 +26,8 @@ const TIME: &[u8] = b"time";
 /// Key of the highest applied command version, 4 bytes, big-endian. Absent for versions up to 1.
 const VERSION: &[u8] = b"version";
 
-/// Key of the level that has begun, an encoded `LevelInUse`. Absent at the first level.
-const LEVEL: &[u8] = b"level";
+/// Key of that version once a level has begun, because [`VERSION`] then tells the level.
+const VERSION_BESIDE_LEVEL: &[u8] = b"version-beside-level";
 
 /// Key of the sum of all commands (`history.rs`): the index of the last covered entry, then the
 /// sum, each 8 bytes, big-endian. The record is ignored if that entry is not the last applied one,
@@ -107,11 +107,17 @@ impl EngineRecords {
                 .map_err(|_| Malformed("log time is not 8 bytes".into()))?,
             None => [0; 8],
         };
-        let version = match value(VERSION) {
+        let version_at = |key| match value(key) {
             Some(bytes) => <[u8; 4]>::try_from(bytes.as_slice())
-                .map_err(|_| Malformed("a command version is not 4 bytes".into()))?,
-            None => [0; 4],
+                .map(u32::from_be_bytes)
+                .map_err(|_| Malformed("a command version is not 4 bytes".into())),
+            None => Ok(0),
         };
+        let stored = StoredVersion {
+            word: version_at(VERSION)?,
+            beside_level: version_at(VERSION_BESIDE_LEVEL)?,
+        };
+        let (version, level) = stored.read();
         let applied = read_log_id_option(applied)?;
         let history = value(HISTORY)
             .map(|bytes| <[u8; 16]>::try_from(bytes.as_slice()).map(u128::from_be_bytes))
@@ -119,9 +125,6 @@ impl EngineRecords {
             .map_err(|_| Malformed("the sum of commands is not 16 bytes".into()))?;
         let covers = |both: &u128| applied.is_some_and(|id| u128::from(id.index) == both >> 64);
         let term_gaps = value(TERM_GAPS).map(|bytes| proto::TermGaps::decode(bytes.as_slice()));
-        let level = value(LEVEL).map(|bytes| proto::LevelInUse::decode(bytes.as_slice()));
-        let (version, level) =
-            read_version_and_level(u32::from_be_bytes(version), level.transpose()?);
         Ok(EngineRecords {
             term_gaps: TermGaps::read(term_gaps.transpose()?),
             applied,
@@ -142,23 +145,15 @@ impl EngineRecords {
         let term_gaps = self.term_gaps.to_wire().map(|gaps| gaps.encode_to_vec());
         records.extend(term_gaps.map(|bytes| (TERM_GAPS.to_vec(), Some(bytes))));
 
-        let (version, level) = self.stored_version_and_level();
-        if version > 1 {
-            records.push((VERSION.to_vec(), Some(version.to_be_bytes().to_vec())));
+        let StoredVersion { word, beside_level } = StoredVersion::new(self.version, self.level);
+        for (key, version) in [(VERSION, word), (VERSION_BESIDE_LEVEL, beside_level)] {
+            if version > 1 {
+                records.push((key.to_vec(), Some(version.to_be_bytes().to_vec())));
+            }
         }
-        records.extend(level.map(|level| (LEVEL.to_vec(), Some(level.encode_to_vec()))));
 
         records.extend(self.passing_records());
         records
-    }
-
-    /// Returns the highest command version and the level, as records and snapshots have them.
-    pub(crate) fn stored_version_and_level(&self) -> (u32, Option<proto::LevelInUse>) {
-        if self.level == Level::FIRST {
-            return (self.version, None);
-        }
-        // 0.2.0 knows no levels, but it refuses a state of this version.
-        (u32::MAX, Some(proto::LevelInUse { level: self.level.0, command_version: self.version }))
     }
 
     /// Encodes the records that have changed since the membership was set by the entry
@@ -210,14 +205,6 @@ impl EngineRecords {
     }
 }
 
-/// The inverse of [`EngineRecords::stored_version_and_level`].
-pub(crate) fn read_version_and_level(
-    version: u32,
-    level: Option<proto::LevelInUse>,
-) -> (u32, Level) {
-    level.map_or((version, Level::FIRST), |it| (it.command_version, Level(it.level)))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -247,7 +234,7 @@ mod tests {
 
     #[test]
     fn garbled_records_are_an_error() {
-        for key in [POSITION, MEMBERSHIP, TIME, VERSION, LEVEL, HISTORY] {
+        for key in [POSITION, MEMBERSHIP, TIME, VERSION, VERSION_BESIDE_LEVEL, HISTORY] {
             assert!(EngineRecords::read(&[(key.to_vec(), vec![0xff; 5])]).is_err());
         }
     }

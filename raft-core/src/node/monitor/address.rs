@@ -76,9 +76,12 @@ impl AddressAnnouncer {
         if self.engine.is_fresh() && registry.listed(us).is_none() {
             return Vec::new();
         }
+
+        let has_news =
+            |leader| registry.is_listed_wrongly(us) || registry.awaits_level_from(leader);
         match leader {
             None => registry.others(),
-            Some(leader) if leader != us && registry.is_listed_wrongly(us) => vec![leader],
+            Some(leader) if leader != us && has_news(leader) => vec![leader],
             Some(_) => Vec::new(),
         }
     }

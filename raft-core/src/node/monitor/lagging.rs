@@ -4,7 +4,8 @@
 //! answers no command before it has applied all earlier ones. So it hands over to a voter that has
 //! applied what it is overdue to apply. A backlog of all members is no reason for a transfer.
 //!
-//! - A leader is overdue with what the cluster had applied seconds ago (`consensus/peers/catch_up.rs`).
+//! - A leader is overdue with what the cluster had applied seconds ago
+//!   (`consensus/peers/catch_up.rs`).
 //! - A new leader serves nobody yet, so it gets only a moment for what each voter had applied at
 //!   its first answer. Their later progress does not count, or equal members would take turns.
 //!

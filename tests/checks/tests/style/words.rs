@@ -151,7 +151,8 @@ pub(crate) fn check_metrics(source: &Source) -> Vec<Violation> {
     let code = &source.production;
     let reads = code.match_indices("metrics.").filter(|(at, word)| {
         let statement = code[at + word.len()..].split(';').next().unwrap_or_default();
-        statement.split('.').take(3).any(|call| call.starts_with("get()"))
+        // `metrics.get()` alone unpacks the table, and reads no metric.
+        statement.split('.').skip(1).take(2).any(|call| call.starts_with("get()"))
     });
     let why =
         "a metric is read here: keep the state where it belongs, and let the metric mirror it";

@@ -47,7 +47,8 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     assert!(read.is_ok(), "accepted rows cannot be read: {:?}", read.err());
     let once = (export(&mut store), store.internal().state_checksums());
     store.restore(&mut once.0.as_slice(), &[]).expect("an image of a state is accepted");
-    assert!((export(&mut store), store.internal().state_checksums()) == once, "an image changes on its way");
+    let again = (export(&mut store), store.internal().state_checksums());
+    assert!(again == once, "an image changes on its way");
     true
 }
 

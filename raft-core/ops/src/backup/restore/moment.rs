@@ -4,6 +4,7 @@ use std::num::NonZeroUsize;
 
 use clap::Args;
 use jiff::Timestamp;
+use jiff::civil::Time;
 use raft_core::internal::join::{Moment, Point};
 
 use crate::clock::stamp;
@@ -63,7 +64,7 @@ pub(in crate::backup) fn point(text: &str) -> Result<Point, &'static str> {
     }
 
     // A time without seconds could mean either end of its minute.
-    let has_seconds = text.as_bytes().get("2027-01-02T14:05".len()) == Some(&b':');
+    let has_seconds = text.get(11..19).is_some_and(|clock| Time::strptime("%T", clock).is_ok());
     let time = text.parse::<Timestamp>().ok().filter(|_| has_seconds);
     let unix_ms = time.and_then(|time| time.as_millisecond().try_into().ok());
     unix_ms.map(Point::Time).ok_or(
@@ -103,6 +104,8 @@ mod tests {
             "2027-01-02T14:05:00",
             "2027-01-02T14:05Z",
             "2027-01-02T14:05+01:00",
+            "2027-01-02T14+01:00",
+            "20270102T1405+01:00",
             "2027-01-02 14:05:00 CET",
         ] {
             assert!(point(text).unwrap_err().contains("seconds and a zone"), "{text}");

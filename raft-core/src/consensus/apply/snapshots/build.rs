@@ -29,6 +29,7 @@ use crate::storage::snapshot::partial::is_full;
 use crate::storage::snapshot::throttled_writer::ThrottledWriter;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
+use crate::types::level::StoredVersion;
 
 /// Delay before another attempt to write a snapshot for which there was no disk space.
 const FULL_PAUSE: Duration = Duration::from_secs(5);
@@ -154,7 +155,7 @@ fn decode(mut records: Vec<KeyValue>) -> Result<(Option<EncodedKeys>, EngineStat
 /// Returns the head of a snapshot, without its length and checksum.
 pub(crate) fn describe(state: &EngineState, id: String, schema: Bytes) -> proto::SnapshotMeta {
     let EngineState { records, sessions, .. } = state;
-    let (command_version, level) = records.stored_version_and_level();
+    let stored = StoredVersion::new(records.version, records.level);
     proto::SnapshotMeta {
         id,
         last_applied: records.applied.map(wire_log_id),
@@ -162,8 +163,8 @@ pub(crate) fn describe(state: &EngineState, id: String, schema: Bytes) -> proto:
         version: SNAPSHOT_VERSION,
         time_unix_ms: records.time_unix_ms,
         session_bytes: sessions.encoded_len(),
-        command_version,
-        level,
+        command_version: stored.word,
+        version_beside_level: stored.beside_level,
         history_sum: records.history,
         term_gaps: records.term_gaps.to_wire(),
         schema,

@@ -1,8 +1,9 @@
 //! The end of the way back to 0.2.0, on SQLite. The release serves all that the present code has
 //! written, until a level begins. From then on, it refuses the data and leaves it whole.
 
+use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rusqlite::Connection;
 use serde_json::Value;
@@ -11,7 +12,7 @@ use telegraph_service::testing::shown;
 
 use crate::site::programs::Programs::{New, Old};
 use crate::stored::ledger::copy_without;
-use crate::stored::sqlite::{attempt, play};
+use crate::stored::sqlite::{attempt, back_up, play, restore};
 
 /// The build of the service, which no step changes.
 const BUILD: &str = "3";
@@ -63,9 +64,9 @@ fn begin_level_and_check_refusals(root: &Path) {
         let dump = play(root, New, BUILD, &steps).remove(1);
 
         let whole = copy_without(root, &[]);
-        let before = checksum(whole.path());
+        let before = checksums(whole.path());
         check_refusal(whole.path());
-        assert_eq!(checksum(whole.path()), before);
+        assert_eq!(checksums(whole.path()), before);
         check_whole(whole.path(), &dump);
 
         // Without the database, only the log or the snapshot can stop the release.
@@ -79,6 +80,14 @@ fn begin_level_and_check_refusals(root: &Path) {
         fs::rename(store.path().join("store"), behind.path().join("store")).unwrap();
         check_refusal(behind.path());
         check_whole(behind.path(), &dump);
+
+        // The release's tools drop the fields that they do not know, but never the level.
+        let copied = copy_without(root, &[]);
+        back_up(copied.path(), Old);
+        let restored = copy_without(copied.path(), &["data", "store"]);
+        restore(restored.path());
+        check_refusal(restored.path());
+        check_whole(restored.path(), &dump);
     }
 }
 
@@ -94,14 +103,23 @@ fn check_whole(root: &Path, dump: &Value) {
     assert_eq!(play(root, New, BUILD, &["migrate", "dump"])[1], *dump);
 }
 
-/// Returns the checksum of the database. SQLite moves its WAL into that file when any program closes
-/// it, so the checksum is taken from a copy in which that has happened.
-fn checksum(root: &Path) -> Vec<u8> {
+/// Returns the checksum of the database, of each snapshot and of each file of the log. SQLite moves
+/// its WAL into the database when any program closes that, so these are taken from a copy in which
+/// that has happened.
+fn checksums(root: &Path) -> BTreeMap<PathBuf, String> {
     let copy = copy_without(root, &[]);
-    let file = copy.path().join("store/shop.db");
-    let db = Connection::open(&file).unwrap();
+    let db = Connection::open(copy.path().join("store/shop.db")).unwrap();
     let verdict: String = db.query_row("PRAGMA integrity_check", [], |row| row.get(0)).unwrap();
     assert_eq!(verdict, "ok");
     drop(db);
-    Sha256::digest(fs::read(file).unwrap()).to_vec()
+
+    let mut checksums = BTreeMap::new();
+    for folder in ["store", "data/snapshots", "data/log"] {
+        for file in fs::read_dir(copy.path().join(folder)).unwrap() {
+            let path = file.unwrap().path();
+            let checksum = hex::encode(Sha256::digest(fs::read(&path).unwrap()));
+            checksums.insert(path.strip_prefix(copy.path()).unwrap().to_owned(), checksum);
+        }
+    }
+    checksums
 }

@@ -22,7 +22,8 @@ fn a_state_with_a_level_opens_is_replayed_and_is_restored_whole() {
     check_with_releases("levels", &write(New), |root| {
         check_each_way(root, check_answers);
 
-        // The version of the service's commands is still known, so a build that lacks it is refused.
+        // The version of the service's commands is still known, so a build that lacks it is
+        // refused.
         assert!(!attempt(copy_without(root, &[]).path(), New, "1", &["dump"]).status.success());
     });
 }

@@ -36,13 +36,13 @@ pub(super) fn check_each_way(original: &Path, check: fn(&Path)) {
     check(restored.path());
 }
 
-pub(super) fn back_up(root: &Path, programs: Programs) {
+pub(crate) fn back_up(root: &Path, programs: Programs) {
     let data = root.join("data");
     let backup = root.join(BACKUP);
     printed(&programs.run("raft-core", &["--json", "backup", text(&data), text(&backup)]));
 }
 
-pub(super) fn restore(root: &Path) {
+pub(crate) fn restore(root: &Path) {
     let backup = root.join(BACKUP);
     let data = format!("--data-dir={}", text(&root.join("data")));
     let member = format!("--member=1={}", free_address());
