@@ -48,7 +48,7 @@ stage_tests() {
     {http,https,all}_proxy=$nowhere {HTTP,HTTPS,ALL}_PROXY=$nowhere TELEGRAPH_PROXY=$nowhere \
     TELEGRAPH_JSON=on TELEGRAPH_LANGUAGE=es TELEGRAPH_{CONFIG,PROFILE,DATA_DIR,CA}=/nonexistent \
     TELEGRAPH_{TIMEOUT,LISTEN,MANAGER,LEASE}='not valid' \
-    TEST_TIMES=$scratch/times cargo test --locked --config "target.'cfg(unix)'.runner = '.ci/timed'"
+    TEST_TIMES="$scratch/times" cargo test --locked --config "target.'cfg(unix)'.runner = '.ci/timed'"
 
   echo "the test programs that took a second or more:"
   sort -rn "$scratch/times" | awk 'BEGIN { print "  wall    CPU  program" }
