@@ -17,9 +17,12 @@ pub fn poll<T>(
 ) -> Option<T> {
     let deadline = Instant::now() + timeout;
     loop {
+        let began = Instant::now();
         match attempt() {
             None if Instant::now() < deadline => {
-                std::thread::sleep(Duration::from_millis(pause_ms))
+                // An attempt that starts a process would otherwise take a processor for itself.
+                let share = (2 * began.elapsed()).min(Duration::from_millis(200));
+                std::thread::sleep(share.max(Duration::from_millis(pause_ms)));
             }
             result => return result,
         }
