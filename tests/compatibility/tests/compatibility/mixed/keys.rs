@@ -32,6 +32,7 @@ fn managers_go_back_and_old_clients_go_on() {
         append_roster(site);
 
         site.save_code("erin register erin");
+        fs::write(site.root.join("secret"), "a third long secret 9f3a\n").unwrap();
         site.play(
             "carol/new recover carol --code-file ~/carol.code --new-password-file ~/secret
             dave passwd --new-password-file ~/secret

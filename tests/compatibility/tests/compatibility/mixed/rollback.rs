@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use raft_core::offline::log::verify_log;
 use rusqlite::Connection;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -103,7 +104,7 @@ fn check_whole(root: &Path, dump: &Value) {
     assert_eq!(play(root, New, BUILD, &["migrate", "dump"])[1], *dump);
 }
 
-/// Returns the checksum of the database, of each snapshot and of each file of the log. SQLite moves
+/// Returns the checksum of the database and of each snapshot, and the log's end. SQLite moves
 /// its WAL into the database when any program closes that, so these are taken from a copy in which
 /// that has happened.
 fn checksums(root: &Path) -> BTreeMap<PathBuf, String> {
@@ -114,12 +115,16 @@ fn checksums(root: &Path) -> BTreeMap<PathBuf, String> {
     drop(db);
 
     let mut checksums = BTreeMap::new();
-    for folder in ["store", "data/snapshots", "data/log"] {
+    for folder in ["store", "data/snapshots"] {
         for file in fs::read_dir(copy.path().join(folder)).unwrap() {
             let path = file.unwrap().path();
             let checksum = hex::encode(Sha256::digest(fs::read(&path).unwrap()));
             checksums.insert(path.strip_prefix(copy.path()).unwrap().to_owned(), checksum);
         }
     }
+
+    // Any start adds a record of its own to the log's file, but no entry.
+    let last = verify_log(&copy.path().join("data")).unwrap().last.unwrap();
+    checksums.insert("data/log".into(), last.to_string());
     checksums
 }
