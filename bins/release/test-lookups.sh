@@ -31,7 +31,7 @@ look_up() {
   ip link set lo up
   hostname desktop
   chroot root "$bin/telegraph-relay" --version
-  chroot root "$bin/telegraph-manager" serve --dev --data-dir "$bin-data" --rest-listen 0.0.0.0:8000 --bcrypt-cost 4 &
+  chroot root "$bin/telegraph-manager" serve --dev --data-dir "$bin-data" --rest-listen 0.0.0.0:8000 --bcrypt-cost 4 --registration open &
   until chroot root "$bin/telegraph-manager" health --manager desktop --ca "$ca"; do kill -0 $!; sleep 0.5; done
   local client=(chroot root "$bin/telegraph" --ca "$ca" --password-file /password register alice)
   "${client[@]}" --profile "$bin-alice" --manager desktop --timeout 60

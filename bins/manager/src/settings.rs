@@ -84,7 +84,7 @@ pub(crate) struct Settings {
     #[arg(long, value_name = "NUMBER", help_heading = "Accounts and sessions")]
     pub(crate) password_threads: Option<usize>,
     /// Callers who can register at this manager. Give all managers the same [default: invite, or
-    /// open if --rest-listen is a loopback address and there is no --client-address].
+    /// open for --dev on a loopback address].
     #[arg(long, value_name = "WHO", help_heading = "Accounts and sessions")]
     pub(crate) registration: Option<RegistrationPolicy>,
     /// Number of log entries after which a snapshot is written and the log before it is purged
@@ -182,11 +182,6 @@ impl Settings {
             config.node.keep_entries = config.node.keep_entries.min(entries);
         }
 
-        let is_loopback = self.rest_listen.is_some_and(|it| it.ip().is_loopback());
-        let is_published = self.client_addresses.iter().any(|it| !it.trim().is_empty());
-        if is_loopback && !is_published {
-            config.registration = RegistrationPolicy::Open;
-        }
         set(&mut config.registration, self.registration);
 
         config.validate().map_err(by_setting)?;

@@ -151,7 +151,7 @@ case_retention() {
 settings_of() {
   flags=(--name "manager-$1" --data-dir "manager-$1" --bootstrap-expect 3 --max-round-trip 1s --advertise "127.0.0.$1"
     --raft-listen "127.0.0.$1:7000" --rest-listen "127.0.0.$1:8000" --discovery-listen off --discovery-host=127.0.0.{1..3}
-    --ca certs/ca.pem --cert certs/manager.pem --key certs/manager.key --bcrypt-cost 10
+    --ca certs/ca.pem --cert certs/manager.pem --key certs/manager.key --bcrypt-cost 10 --registration open
     --backup-url "$url" --backup-recipients "$recipient" --backup-every 1m)
 }
 

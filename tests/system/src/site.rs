@@ -65,6 +65,9 @@ impl Site {
         let count = self.system.addresses().len();
         for number in 1..=count {
             let mut arguments = self.system.manager_arguments(number);
+            if flags.iter().any(|it| it.starts_with("--registration")) {
+                arguments.retain(|it| !it.starts_with("--registration"));
+            }
             arguments.extend(flags.iter().map(ToString::to_string));
             let manager = self.launch("telegraph-manager", &format!("manager-{number}"), arguments);
             self.system.managers.push(manager);

@@ -29,9 +29,9 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(25);
 pub(crate) struct ServeArgs {
     #[command(flatten)]
     settings: Settings,
-    /// Run a temporary single manager on loopback with its own certificates, and print what to type
-    /// next. With --data-dir its data is kept, otherwise it is deleted at the end. It has no other
-    /// members, even if some are given.
+    /// Run a temporary single manager with its own certificates, by default on loopback, and print
+    /// what to type next. With --data-dir its data is kept, otherwise it is deleted at the end. It
+    /// has no other members, even if some are given.
     #[arg(long)]
     dev: bool,
 }

@@ -41,20 +41,17 @@ impl Ports {
     }
 
     /// Returns the settings of a manager at these ports, with its two directories. Anybody can
-    /// register there, which is the default only on loopback.
+    /// register there.
     pub fn settings(self, data: &str, certificates: &str) -> Vec<String> {
-        let mut settings = vec![
+        vec![
             format!("--raft-listen={}", self.raft),
             format!("--rest-listen={}", self.rest),
             format!("--data-dir={data}"),
             format!("--ca={certificates}/ca.pem"),
             format!("--cert={certificates}/manager.pem"),
             format!("--key={certificates}/manager.key"),
-        ];
-        if !self.rest.ip().is_loopback() {
-            settings.push("--registration=open".into());
-        }
-        settings
+            "--registration=open".into(),
+        ]
     }
 }
 

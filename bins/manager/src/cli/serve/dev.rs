@@ -98,7 +98,11 @@ impl Development {
         node.raft_listen.get_or_insert(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
         settings.rest_listen = Some(self.rest_listen);
         settings.discovery_listen.get_or_insert(DiscoveryListen(None));
-        settings.registration.get_or_insert(RegistrationPolicy::Open);
+
+        let is_published = settings.client_addresses.iter().any(|it| !it.trim().is_empty());
+        if self.rest_listen.ip().is_loopback() && !is_published {
+            settings.registration.get_or_insert(RegistrationPolicy::Open);
+        }
     }
 
     /// Prints the manager's address, and the next commands to type.

@@ -49,7 +49,10 @@ impl Fleet {
 
     /// Starts the manager `name` with these settings, its address and its files.
     pub(crate) fn serve(&mut self, name: &str, host: u8, settings: &[&str]) {
-        let files = self.files_of(name, host);
+        let mut files = self.files_of(name, host);
+        if settings.iter().any(|it| it.starts_with("--registration")) {
+            files.retain(|it| !it.starts_with("--registration"));
+        }
         let mut arguments = [&["serve", "--discovery-listen", "off"], settings].concat();
         arguments.extend(["--max-round-trip", BUSY_ROUND_TRIP]);
         arguments.extend(files.iter().map(String::as_str));

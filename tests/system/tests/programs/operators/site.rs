@@ -106,6 +106,7 @@ impl Site {
             ("TELEGRAPH_KEY", "certs/manager.key"),
             ("TELEGRAPH_DISCOVERY_LISTEN", "off"),
             ("TELEGRAPH_BCRYPT_COST", "10"),
+            ("TELEGRAPH_REGISTRATION", "open"),
         ]);
         self.store.iter().for_each(|store| use_store(&mut command, *store));
         command
