@@ -12,6 +12,7 @@ mod exchange;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod guard;
+mod hidden_names;
 pub(crate) mod openapi;
 pub(crate) mod problem;
 mod queries;
@@ -98,7 +99,7 @@ async fn query<S: Service>(call: Call<S>) -> Result<Response, Problem> {
 }
 
 async fn changes<S: Service>(call: Call<S>) -> Result<Response, Problem> {
-    call.allow_parameters(&["after"])?;
+    call.allow_parameters(changes::PARAMETERS)?;
     call.changes().await
 }
 

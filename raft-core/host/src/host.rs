@@ -88,15 +88,13 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
         self
     }
 
-    /// Refuses a body with a field that its type lacks, with status 400. This is the default.
-    ///
-    /// Serde hides the fields of a type with `flatten`, `tag` or `untagged` from this check.
+    /// Refuses a request with a field that its type lacks, with status 400. This is the default.
     pub fn deny_unknown_fields(mut self) -> Self {
         self.parts.unknown_fields = UnknownFields::Denied;
         self
     }
 
-    /// Drops the fields that a type lacks, in commands, queries and the bodies of your own routes.
+    /// Drops the fields that a type lacks, in commands, queries and the requests to your routes.
     /// Use it for bodies from third parties. **A misspelt optional field then counts as absent.**
     pub fn ignore_unknown_fields(mut self) -> Self {
         self.parts.unknown_fields = UnknownFields::Ignored;

@@ -15,8 +15,8 @@ use crate::tokens::Caller;
 type Allows<T> = Arc<dyn Fn(&Caller, &T) -> bool + Send + Sync>;
 type Shows<T> = Arc<dyn Fn(&Caller, &mut T) -> bool + Send + Sync>;
 
-/// A command, query or change must pass all functions of its kind. A kind without any needs its
-/// scope instead, and a way to read without any is closed if the other way has one.
+/// A command, query or change needs its scope, and must also pass all functions of its kind. A way
+/// to read without any is closed if the other way has one.
 pub(crate) struct Rights<S: Service> {
     pub(crate) commands: Vec<Allows<CommandOf<S>>>,
     pub(crate) queries: Vec<Allows<S::Query>>,
@@ -50,7 +50,7 @@ impl<S: Service> Backend<S> {
         exchange: &Exchange,
         command: &CommandOf<S>,
     ) -> Result<raft_core::Command, Problem> {
-        admit(exchange, "commands", !self.rights.commands.is_empty())?;
+        admit(exchange, "commands")?;
         check(&self.rights.commands, &exchange.caller, command, "command")?;
         Ok(self.node.encode(command)?)
     }
@@ -102,13 +102,13 @@ impl<S: Service> Backend<S> {
                  its program must call `{method}`"
             )));
         }
-        admit(exchange, scope, has_rule)
+        admit(exchange, scope)
     }
 }
 
-/// Requires a scope, unless the application decides itself: by a rule, or in the handler.
-fn admit(exchange: &Exchange, scope: &str, has_rule: bool) -> Result<(), Problem> {
-    if has_rule || exchange.progress().has_passed_scope {
+/// Requires a scope, unless the handler has required one of its own choice.
+fn admit(exchange: &Exchange, scope: &str) -> Result<(), Problem> {
+    if exchange.progress().has_passed_scope {
         return Ok(());
     }
     require_scope(&exchange.caller, scope)

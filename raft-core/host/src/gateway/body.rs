@@ -12,6 +12,7 @@ use raft_core_ops::internal::http::connection::ActiveRequest;
 use raft_core_ops::internal::http::refused_body::drain;
 use serde::de::DeserializeOwned;
 
+use crate::gateway::hidden_names::unknown_name;
 use crate::gateway::problem::{Kind, Problem};
 
 /// Maximum size of a body, in bytes: that of a log entry.
@@ -84,11 +85,19 @@ pub(super) fn parse<T: DeserializeOwned>(
             error.inner()
         ))
     })?;
-    if let Some(field) = unknown {
-        return Err(Kind::BadRequest.because(format!(
-            "unknown field `{field:.200}`; check its spelling, or send it once all nodes run a \
-             release that has it"
-        )));
+    json.end().map_err(|error| Kind::BadRequest.because(error))?;
+
+    if unknown_fields == UnknownFields::Denied && unknown.is_none() {
+        let request = serde_json::from_str(&text).ok();
+        unknown = request.and_then(|it| unknown_name::<T>(&it, text.len(), &[]));
     }
-    json.end().map(|()| value).map_err(|error| Kind::BadRequest.because(error))
+    unknown.map_or(Ok(value), |field| Err(unknown_field(&field, "")))
+}
+
+/// Refuses a name. `place` says where it stands, unless that is the body.
+pub(super) fn unknown_field(name: &str, place: &str) -> Problem {
+    Kind::BadRequest.because(format!(
+        "unknown field `{name:.200}`{place}; check its spelling, or send it once all nodes run a \
+         release that has it"
+    ))
 }

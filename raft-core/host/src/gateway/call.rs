@@ -12,18 +12,21 @@ use axum::response::Response;
 use bytes::Bytes;
 use raft_core::ReadLevel;
 use raft_core::command::KeyedRequest;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::gateway::answered::Answered;
 use crate::gateway::backend::Backend;
-use crate::gateway::body::parse;
+use crate::gateway::body::{UnknownFields, parse, unknown_field};
 use crate::gateway::canonical::canonical;
-use crate::gateway::changes::changes;
+use crate::gateway::changes::{self, changes};
 use crate::gateway::commands::idempotency_key;
 use crate::gateway::exchange::{Exchange, require_scope};
 use crate::gateway::guard::Admitted;
+use crate::gateway::hidden_names::unknown_name;
 use crate::gateway::problem::Problem;
-use crate::gateway::queries::{Level, Question};
+use crate::gateway::queries::{self, Level, Question};
 use crate::service::{CommandOf, ReplyOf, Service};
 use crate::tokens::Caller;
 
@@ -33,9 +36,9 @@ pub(super) const COMMANDS_PATH: &str = "/v1/commands";
 /// `S` is `InMemory<YourMachine>` or `OnDisk<YourMachine>`.
 /// See [Tenants and workers](crate::tenants).
 ///
-/// Its methods work like the host's routes, and obey `authorize`, `authorize_query` and
-/// `filter_changes`. Where the service lacks that function, they need the scope `commands`,
-/// `queries` or `changes`, unless the handler has passed [`require_scope`](Call::require_scope).
+/// Its methods work like the host's routes. They need the scope `commands`, `queries` or `changes`,
+/// unless the handler has passed [`require_scope`](Call::require_scope). In either case, they obey
+/// `authorize`, `authorize_query` and `filter_changes`.
 pub struct Call<S: Service> {
     backend: Arc<Backend<S>>,
     exchange: Arc<Exchange>,
@@ -65,10 +68,23 @@ impl<S: Service> Call<S> {
         parse(&self.headers, &self.body, self.backend.unknown_fields)
     }
 
-    /// Decodes the parameters of the URL.
+    /// Decodes the parameters of the URL. `T` must have a field for each of them, except for the
+    /// host's own: `at_least`, `max_age`, `wait`, `hash` and `after`.
+    ///
+    /// Call this first. Until then, commands, queries and the feed refuse every other parameter.
     pub fn parameters<T: DeserializeOwned>(&self) -> Result<T, Problem> {
-        let parameters = Query::try_from_uri(&self.uri);
-        parameters.map(|it| it.0).map_err(|error| Problem::bad_request(error.body_text()))
+        let value = self.some_parameters()?;
+        if self.backend.unknown_fields == UnknownFields::Denied {
+            let given = Value::Object(self.some_parameters()?);
+            let bytes = self.uri.query().map_or(0, str::len);
+            let own = [queries::PARAMETERS, changes::PARAMETERS].concat();
+            if let Some(name) = unknown_name::<T>(&given, bytes, &own) {
+                return Err(unknown_field(&name, " in the URL"));
+            }
+        }
+
+        self.exchange.progress().has_read_parameters = true;
+        Ok(value)
     }
 
     /// Applies a command. If the request has an `Idempotency-Key`, a retry with the same method,
@@ -86,6 +102,7 @@ impl<S: Service> Call<S> {
         };
         let attempt = async {
             self.exchange.check_token()?;
+            self.check_parameters()?;
             let key = idempotency_key(self.caller(), &self.headers, nth)?;
             let request = key.map(|key| KeyedRequest::new(key, self.canonical_form()));
             let is_whole_request = self.uri.path() == COMMANDS_PATH;
@@ -106,7 +123,7 @@ impl<S: Service> Call<S> {
         query: &S::Query,
     ) -> impl Future<Output = Result<Answered<S::Found>, Problem>> + Send + use<'a, S> {
         let query = self.backend.encode_query(&self.exchange, query);
-        async { self.question(query?).await?.answer(self.parameters()?).await }
+        async { self.question(query?).await?.answer(self.some_parameters()?).await }
     }
 
     /// Repeats a query until its answer `is_awaited`, and returns that answer. After `limit`, which
@@ -127,7 +144,8 @@ impl<S: Service> Call<S> {
 
     /// Responds with the change feed, from the URL's `after` or the header `Last-Event-ID`.
     pub async fn changes(self) -> Result<Response, Problem> {
-        let start = self.parameters()?;
+        self.check_parameters()?;
+        let start = self.some_parameters()?;
         Box::pin(changes(self.backend, self.exchange, start, &self.headers)).await
     }
 
@@ -154,7 +172,7 @@ impl<S: Service> Call<S> {
     }
 
     pub(super) fn allow_parameters(&self, known: &[&str]) -> Result<(), Problem> {
-        let given: BTreeMap<String, String> = self.parameters()?;
+        let given: BTreeMap<String, String> = self.some_parameters()?;
         match given.keys().find(|name| !known.contains(&name.as_str())) {
             None => Ok(()),
             Some(_) if known.is_empty() => {
@@ -167,8 +185,26 @@ impl<S: Service> Call<S> {
         }
     }
 
+    /// Refuses the parameters of a handler that has asked for none.
+    fn check_parameters(&self) -> Result<(), Problem> {
+        #[derive(Deserialize)]
+        struct NoParameters {}
+
+        if self.uri.query().is_none() || self.exchange.progress().has_read_parameters {
+            return Ok(());
+        }
+        self.parameters::<NoParameters>().map(drop)
+    }
+
+    /// Decodes the parameters that `T` has, and passes over the others.
+    fn some_parameters<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+        let parameters = Query::try_from_uri(&self.uri);
+        parameters.map(|it| it.0).map_err(|error| Problem::bad_request(error.body_text()))
+    }
+
     async fn level(&self) -> Result<ReadLevel, Problem> {
-        self.parameters::<Level>()?.resolve(&self.exchange.gateway).await
+        self.check_parameters()?;
+        self.some_parameters::<Level>()?.resolve(&self.exchange.gateway).await
     }
 
     async fn question(&self, query: Vec<u8>) -> Result<Question<'_>, Problem> {

@@ -29,6 +29,8 @@ const FIRST_READ: Duration = Duration::from_millis(100);
 /// Number of checks for each message that keeps the connection open.
 const CHECKS_PER_HEARTBEAT: u64 = 10;
 
+pub(super) const PARAMETERS: &[&str] = &["after"];
+
 #[derive(Deserialize)]
 pub(super) struct Start {
     after: Option<String>,

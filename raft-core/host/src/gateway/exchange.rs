@@ -40,6 +40,8 @@ pub(super) struct Progress {
     pub(super) failure: Option<Problem>,
     /// Whether the handler has required a scope that the token has.
     pub(super) has_passed_scope: bool,
+    /// Whether a type of the handler has accounted for all parameters of the URL.
+    pub(super) has_read_parameters: bool,
     /// End of its longest wait.
     waits_until: Instant,
 }
@@ -61,6 +63,7 @@ impl Exchange {
             failure: None,
             commands_without_effect: 0,
             has_passed_scope: false,
+            has_read_parameters: false,
             waits_until: Instant::now(),
         };
         Ok(Arc::new(Exchange {

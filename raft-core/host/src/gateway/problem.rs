@@ -122,13 +122,16 @@ impl Problem {
     /// Adapts the problem of a later step to a request that has already changed something. Callers
     /// and proxies repeat a request after 429 or 503, also without a key.
     pub(super) fn after_a_command(self) -> Problem {
-        match self.invites_retry() {
-            true => Kind::OutcomeUnknown.because(format!(
-                "a part of the request may have been applied before it failed: {}",
-                self.detail
-            )),
-            false => Problem { may_have_happened: true, ..self },
+        if !self.invites_retry() {
+            return Problem { may_have_happened: true, ..self };
         }
+        // The advice to retry follows the cause, as a clause or a sentence of its own.
+        let end = ["; ", ". "].iter().filter_map(|mark| self.detail.find(mark)).min();
+        let (cause, _) = self.detail.split_at(end.unwrap_or(self.detail.len()));
+        Kind::OutcomeUnknown.because(format!(
+            "a part of the request may have been applied before it failed: {cause}; check before \
+             repeating it"
+        ))
     }
 
     pub(super) fn to_json(&self) -> Value {

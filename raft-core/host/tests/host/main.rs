@@ -34,6 +34,7 @@ mod settings;
 mod support;
 mod tenants;
 mod tokens;
+mod unknown_names;
 mod upgrade;
 mod waiting;
 

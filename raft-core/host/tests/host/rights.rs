@@ -11,7 +11,7 @@ use crate::tenants::{ALL, Add, Query, add, host, start, sum, until_metric};
 async fn a_tenant_sees_only_its_own_on_the_hosts_routes_and_on_the_applications() {
     let service = start("").await;
     let [acme, beta] = ["acme", "beta"].map(|name| service.caller(name, ALL));
-    let auditor = service.caller("auditor", &["auditor"]);
+    let auditor = service.caller("auditor", &["auditor", "changes"]);
     assert_eq!(beta.post("/add", &[7]).await.value::<u64>(), 7);
     assert_eq!(acme.command(&add("beta", 1)).await.status, 403);
     assert_eq!(acme.command(&add("acme", 2)).await.value::<u64>(), 2);
@@ -42,11 +42,11 @@ async fn a_tenant_sees_only_its_own_on_the_hosts_routes_and_on_the_applications(
 #[tokio::test]
 async fn an_own_route_applies_its_commands_once_and_admits_what_it_has_done() {
     let service = start("").await;
-    let acme = service.caller("acme", &[]);
+    let acme = service.caller("acme", &["commands", "queries"]);
     let first = acme.post("/add", &[1, 2]).key("k").await;
     assert_eq!(first.value::<u64>(), 3);
     assert_eq!(acme.post("/add", &[1, 2]).key("k").await.body, first.body);
-    for (path, amounts) in [("/add", [2, 1]), ("/add?x", [1, 2]), ("/nested/add", [1, 2])] {
+    for (path, amounts) in [("/add", [2, 1]), ("/add?wait", [1, 2]), ("/nested/add", [1, 2])] {
         assert_eq!(acme.post(path, &amounts).key("k").await.body["code"], "key_reused");
     }
     assert_eq!(acme.post("/add", &"one").await.body["code"], "bad_request");

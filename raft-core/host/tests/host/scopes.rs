@@ -1,4 +1,4 @@
-//! What a token may do where the application has given no rule.
+//! What a token may do through a `Call`, with and without rules.
 
 use std::time::Duration;
 
@@ -82,7 +82,22 @@ async fn open_routes(caller: &TestCaller, parameter: &str) -> String {
 
 #[tokio::test]
 async fn without_rules_a_call_needs_the_scope_of_what_it_does() {
-    let service = start(host()).await;
+    assert_scopes_are_needed(host()).await;
+}
+
+#[tokio::test]
+async fn rules_that_allow_everything_open_nothing_beyond_the_scopes() {
+    assert_scopes_are_needed(host().authorize(|_, _| true)).await;
+
+    let service = start(host().authorize_query(|_, _| true).filter_changes(|_, _| true)).await;
+    for (scope, expected) in [("", ""), ("queries", "query wait"), ("changes", "feed")] {
+        assert_eq!(open_routes(&service.caller("acme", &[scope]), "").await, expected, "{scope}");
+    }
+    service.stop().await;
+}
+
+async fn assert_scopes_are_needed(host: HostBuilder<OnDisk<Sums>>) {
+    let service = start(host).await;
     for (scope, expected) in [
         ("", ""),
         ("metrics", ""),
@@ -103,14 +118,6 @@ async fn without_rules_a_call_needs_the_scope_of_what_it_does() {
     assert_eq!(open_routes(&clerk, "checked=1").await, "command query wait read feed");
     assert_eq!(open_routes(&clerk, "").await, "");
     assert_eq!(open_routes(&all, "checked=1").await, "");
-    service.stop().await;
-}
-
-#[tokio::test]
-async fn a_rule_for_commands_opens_no_read_and_nothing_to_a_token_for_metrics() {
-    let service = start(host().authorize(|_, _| true)).await;
-    assert_eq!(open_routes(&service.caller("acme", &[]), "").await, "command");
-    assert_eq!(open_routes(&service.caller("prometheus", &["metrics"]), "").await, "");
     service.stop().await;
 }
 
