@@ -124,7 +124,7 @@ impl Error {
     }
 
     /// Returns `true` if a write was applied or may still be, although its call has failed. To
-    /// repeat such a write safely, give it a key.
+    /// repeat such a write safely, give it a key. Over HTTP, that is the status 504.
     #[must_use]
     pub fn may_have_happened(&self) -> bool {
         match self {
@@ -135,11 +135,11 @@ impl Error {
     }
 
     /// Returns `true` if the cluster or this member could not serve the call for now, as without a
-    /// leader. Over HTTP, that is the status 503. Ask
-    /// [`may_have_happened`](Error::may_have_happened) before you repeat a write without a key.
+    /// leader. The call has had no effect, and may be repeated. Over HTTP, that is the status 503.
     #[must_use]
     pub fn is_unavailable(&self) -> bool {
         match self {
+            _ if self.may_have_happened() => false,
             Error::NotMigrated(_) => true,
             Error::Read(error) => !matches!(error, ReadError::LostPosition(_)),
             Error::Command(CommandError::Propose(error)) => !matches!(
@@ -147,8 +147,6 @@ impl Error {
                 ProposeError::TooLarge { .. }
                     | ProposeError::TooDeep { .. }
                     | ProposeError::KeyReused { .. }
-                    | ProposeError::ReplyForgotten
-                    | ProposeError::ReplyNotKept { .. }
             ),
             _ => false,
         }

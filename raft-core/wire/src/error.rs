@@ -48,7 +48,10 @@ pub enum ProposeError {
     },
     /// The session is not open: it was never opened, has expired, or was closed to make room for
     /// others.
-    #[error("the session has expired or was never opened; open a new one")]
+    #[error("{}", match proposed {
+        true => unknown_outcome("the session has expired"),
+        false => "the session has expired or was never opened; open a new one".into(),
+    })]
     SessionExpired {
         /// Whether this attempt or an earlier one had proposed the command, which may then have
         /// been applied before the session ended.
@@ -75,16 +78,13 @@ pub enum ProposeError {
     },
     /// The deadline passed, or the leader was lost, while the command was in flight. The command
     /// may still be applied.
-    #[error(
-        "the outcome is unknown: {detail}. The command may still be applied, so check before \
-         proposing it again"
-    )]
+    #[error("{}", unknown_outcome(detail))]
     Timeout {
         /// Reason why there is no reply, for a human.
         detail: String,
     },
     /// The node has stopped.
-    #[error("{reason}")]
+    #[error("{}", if *proposed { unknown_outcome(&reason.cause()) } else { reason.to_string() })]
     Stopped {
         /// Reason why it stopped.
         reason: StopReason,
@@ -184,6 +184,46 @@ impl CommandError {
     }
 }
 
+/// Words every failure of a command that may still be applied. It must never advise a retry.
+fn unknown_outcome(cause: &str) -> String {
+    format!(
+        "the outcome is unknown: {cause}. The command may still be applied, so check before \
+         proposing it again"
+    )
+}
+
 fn known(leader: &Option<Member>) -> String {
     leader.as_ref().map_or("unknown".into(), |member| format!("node {}", member.id))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn a_command_that_may_have_been_applied_gets_no_advice_to_repeat_it() {
+        let full_disk = Arc::new(std::io::Error::other("the disk is full"));
+        let reasons = [
+            StopReason::Shutdown,
+            StopReason::Halted,
+            StopReason::Removed,
+            StopReason::Retired("it is a copy".into()),
+            StopReason::Failed(full_disk),
+        ];
+        let stopped = reasons.map(|reason| ProposeError::Stopped { reason, proposed: true });
+        let others = [
+            ProposeError::SessionExpired { proposed: true },
+            ProposeError::Timeout { detail: "the leader was lost".into() },
+        ];
+
+        for error in stopped.into_iter().chain(others) {
+            let text = error.to_string();
+            assert!(error.may_have_happened() && text.starts_with("the outcome is unknown: "));
+            for advice in ["retry", "try again", "another member", "a new one"] {
+                assert!(!text.contains(advice), "{text}");
+            }
+        }
+    }
 }

@@ -40,4 +40,15 @@ impl StopReason {
     pub fn is_final(&self) -> bool {
         matches!(self, StopReason::Retired(_) | StopReason::Removed)
     }
+
+    /// Says what has happened, without the advice to go on elsewhere.
+    pub(crate) fn cause(&self) -> String {
+        match self {
+            StopReason::Shutdown => "the node was shut down".into(),
+            StopReason::Halted => "the node was halted".into(),
+            StopReason::Removed => "the node was removed from the cluster".into(),
+            StopReason::Retired(why) => format!("the node has retired ({why})"),
+            StopReason::Failed(error) => format!("the node failed ({error})"),
+        }
+    }
 }

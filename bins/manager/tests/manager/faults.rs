@@ -337,8 +337,9 @@ async fn a_full_disk_is_answered_with_503_and_its_cause() {
 
     let is_refused = |response: TestResponse| {
         let has_cause = response.body.to_string().contains("the disk of this manager is full");
-        assert!(response.status < 300 || (response.status == 503 && has_cause), "{response:?}");
-        response.status == 503
+        let has_failed = matches!(response.status, 503 | 504);
+        assert!(response.status < 300 || (has_failed && has_cause), "{response:?}");
+        has_failed
     };
     for number in 0.. {
         assert!(number < 1000, "registrations need no space");

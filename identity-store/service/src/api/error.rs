@@ -119,7 +119,7 @@ pub(crate) enum ApiError {
     #[error("the server failed to read its account database; try again later")]
     Unreadable(#[source] StoreError),
     /// Internal error. The source is logged, but not sent to the caller.
-    #[error("internal error on the server: try again, and tell its operator if this repeats")]
+    #[error("internal error on the server: the request may have taken effect; tell its operator")]
     Internal(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 

@@ -101,7 +101,7 @@ kinds! {
     NoLeader "no-leader" SERVICE_UNAVAILABLE
         "No leader" "No hay líder";
     /// The request may have been carried out, or may still be.
-    OutcomeUnknown "outcome-unknown" SERVICE_UNAVAILABLE
+    OutcomeUnknown "outcome-unknown" GATEWAY_TIMEOUT
         "The outcome is unknown" "Se desconoce el resultado";
     /// The manager is overloaded; nothing was done.
     Overloaded "overloaded" SERVICE_UNAVAILABLE
@@ -149,9 +149,7 @@ struct Explained {
 impl Failure {
     pub(crate) fn new(kind: ProblemKind, detail: impl Into<String>) -> Self {
         let retry_after = match kind {
-            ProblemKind::NoLeader | ProblemKind::Overloaded | ProblemKind::OutcomeUnknown => {
-                Some(1)
-            }
+            ProblemKind::NoLeader | ProblemKind::Overloaded => Some(1),
             // An operator has to free disk space, or update the next manager.
             ProblemKind::LowDisk | ProblemKind::Updating => Some(30),
             _ => None,
@@ -279,7 +277,7 @@ mod tests {
             (failure.kind, failure.detail.as_str()),
             (
                 ProblemKind::Internal,
-                "internal error on the server: try again, and tell its operator if this repeats"
+                "internal error on the server: the request may have taken effect; tell its operator"
             )
         );
     }

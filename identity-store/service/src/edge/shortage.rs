@@ -21,10 +21,14 @@ const NO_DESCRIPTORS: &str = "this manager has no file descriptors left";
 /// Free bytes below which a disk counts as full: two segments of the view.
 const FULL_BYTES: u64 = 1 << 20;
 
-/// Adds the shortage to a failure of the manager, which then has the status 503.
+/// Adds the shortage to a failure of the manager.
 pub(super) fn explain(edge: &Edge, failure: &mut Failure) {
     let is_internal = failure.kind == ProblemKind::Internal;
-    if (is_internal || failure.kind.status() == StatusCode::SERVICE_UNAVAILABLE)
+    let is_unserved = matches!(
+        failure.kind.status(),
+        StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT
+    );
+    if (is_internal || is_unserved)
         && let Some(cause) = at_stop(edge).or_else(|| at_present(edge))
     {
         let kind = if is_internal { ProblemKind::OutcomeUnknown } else { failure.kind };
