@@ -105,6 +105,7 @@ use crate::consensus::time::serving::Serving;
 use crate::error::StartError;
 use crate::identity::high_water::LostEntries;
 use crate::identity::inherited;
+use crate::identity::restore_point::RestorePoint;
 use crate::identity::retired::Retirement;
 use crate::identity::text_file::DataFiles;
 use crate::membership::client::MemberClient;
@@ -189,6 +190,7 @@ pub(crate) struct Engine {
     images: Arc<SnapshotBuild>,
     /// Present until a leader is known to have the history of a store that has lost its directory.
     kept_store: Arc<watch::Sender<Option<KeptStore>>>,
+    restore_point: Option<RestorePoint>,
 }
 
 impl fmt::Debug for Engine {
@@ -216,7 +218,8 @@ impl Engine {
         let EngineParts { ref snapshots, ref machine, ref log, ref members, ref observer, .. } =
             parts;
         let is_unstarted = !inherited::is_saved(&parts.files);
-        let data = Directory { registry: &members.registry, is_unstarted };
+        let restore_point = RestorePoint::read(&parts.files);
+        let data = Directory { registry: &members.registry, is_unstarted, restore_point };
         let (recovered, newest) =
             recover_from(snapshots, machine, log, readable, data, observer).await?;
         let mut progress = Progress::new(config.snapshot_after_bytes, parts.history);
@@ -335,6 +338,7 @@ impl Engine {
             rebuilds: u64::from(recovered.rebuilt),
             images,
             kept_store: Arc::new(watch::Sender::new(recovered.kept)),
+            restore_point,
         })
     }
 

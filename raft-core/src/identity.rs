@@ -18,7 +18,9 @@
 //! DATA/addresses   last known addresses of the cluster (`formation/joiner.rs`), if it was searched
 //! DATA/schema      the types of a typed service (`schema_file.rs`)
 //! DATA/restore-hold  exists while a restored cluster waits for its voters (`hold.rs`)
+//! DATA/restore-point  the state at which a restored cluster began (`restore_point.rs`)
 //! DATA/strict-refused  why this build has not switched the tables (`consensus/lax_tables.rs`)
+//! DATA/backup-recipients  the public keys of its backups (`raft-core-ops`), if any
 //! DATA/log/        the write-ahead log
 //! DATA/snapshots/  snapshots, complete and partly received
 //! DATA/feed-replies/  replies of a typed service, for subscribers (`storage/replies.rs`)
@@ -38,6 +40,7 @@ pub(crate) mod hold;
 pub(crate) mod inherited;
 pub(crate) mod known_incarnations;
 pub(crate) mod lineage;
+pub(crate) mod restore_point;
 pub(crate) mod retired;
 pub(crate) mod schema_file;
 pub(crate) mod signing_key;

@@ -1,11 +1,13 @@
 //! What only this project's own crates, tools and tests need. Any release may change it.
 
 pub use crate::config::InternalSettings;
+pub use crate::consensus::start::imported::IMPORT_MARK;
 pub use crate::consensus::start::recovery::{applied_in, version_in};
 pub use crate::node::NodeInternals;
 pub use crate::node::program::checksum as program_checksum;
 pub use crate::runtime::applying::outside_apply;
 pub use crate::state_machine::MachineInternals;
+pub use crate::storage::offline::plain_text::{BACKUP_RECIPIENTS, check_plain_name};
 pub use crate::typed::protocol::types_of;
 pub use crate::typed::queries::answer_with;
 pub use crate::types::level::Level;

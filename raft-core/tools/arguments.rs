@@ -41,6 +41,9 @@ pub(crate) enum Command {
         /// Leave out the entry at this position, such as T2-I434, and all later ones.
         #[arg(long, value_name = "POSITION")]
         before: Option<Position>,
+        /// Write a plain backup, although the node encrypts its own.
+        #[arg(long)]
+        plain: bool,
     },
     /// Make the data directory of a member of a new cluster from a backup. To be run once for each
     /// member, with the same file and the same members.

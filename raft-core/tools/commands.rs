@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Read as _, Write};
 use std::path::Path;
 
+use raft_core::internal::BACKUP_RECIPIENTS;
 use raft_core::membership::{Member, NodeId};
 use raft_core::offline::backup::{BackupSummary, Tail, backup, backup_before, verify_backup};
 use raft_core::offline::error::OfflineError;
@@ -26,6 +27,11 @@ pub(crate) enum CommandError {
          Corruption in the operations guide"
     )]
     Damaged(u64),
+    #[error(
+        "this node encrypts its backups, which this program cannot do. Use the command `backup` \
+         of the node's own program, or add --plain"
+    )]
+    Encrypts,
     #[error("cannot write the output: {0}; check the file or pipe that receives it")]
     Output(#[from] io::Error),
 }
@@ -35,7 +41,7 @@ impl CommandError {
     pub(crate) fn exit_code(&self) -> u8 {
         match self {
             CommandError::Offline(OfflineError::Damaged { .. }) | CommandError::Damaged(_) => 3,
-            CommandError::Offline(_) | CommandError::Output(_) => 1,
+            CommandError::Offline(_) | CommandError::Encrypts | CommandError::Output(_) => 1,
         }
     }
 }
@@ -52,10 +58,13 @@ pub(crate) fn run(arguments: Arguments, to: &mut dyn Write) -> Result<(), Comman
         Command::Snapshot(Snapshot::Dump { path }) => out.snapshots(&path, snapshot),
         Command::Snapshot(Snapshot::Verify { path }) => out.snapshots(&path, verify_snapshot),
         Command::Identity { dir } => out.identity(&dir),
-        Command::Backup { dir, file, before: Some(position) } => {
+        Command::Backup { dir, plain: false, .. } if dir.join(BACKUP_RECIPIENTS).exists() => {
+            Err(CommandError::Encrypts)
+        }
+        Command::Backup { dir, file, before: Some(position), .. } => {
             out.backup(&file, &backup_before(&dir, &file, position)?)
         }
-        Command::Backup { dir, file, before: None } => {
+        Command::Backup { dir, file, before: None, .. } => {
             out.backup(&file, &backup(&dir, &file, Tail::Whole)?)
         }
         Command::Restore(wanted) => out.restore(wanted),

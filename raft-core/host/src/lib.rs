@@ -114,6 +114,7 @@ mod tokens;
 /// [metrics]: crate#other-documents
 /// [recover]: crate#other-documents
 /// [starting]: crate#other-documents
+/// [store]: raft_core::guide::operations#a-store-without-its-data-directory
 ///
 #[cfg_attr(doc, doc = include_str!("../../../docs/operating/backups.md"))]
 pub mod backups {}

@@ -86,7 +86,7 @@ def write(finished: threading.Event) -> None:
     attempt = 0
     while not finished.wait(0.05):
         reference = f"new-{len(acknowledged)}"
-        while (answer := post(NODES[attempt % 3], reference))[0] == 503:
+        while (answer := post(NODES[attempt % 3], reference))[0] in (503, 504):
             attempt += 1
             time.sleep(0.05)
         assert json.loads(answer[1]) == {"Balance": len(acknowledged) + 1}, answer

@@ -12,6 +12,7 @@
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub(crate) mod layout;
+pub(crate) mod recipients_file;
 pub mod request;
 pub mod restore;
 pub mod scheduler;

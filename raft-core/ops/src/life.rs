@@ -26,7 +26,7 @@ use telegraph_proto::admin::{Check, ManagerStatus};
 use tokio::net::UnixListener;
 use tokio::sync::SetOnce;
 use tokio::task::coop::unconstrained;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::Request;
 use tonic::service::Routes;
@@ -36,6 +36,7 @@ use tonic::transport::server::UdsConnectInfo;
 use crate::admin::rivals::{Neighbourhood, rivals_of};
 use crate::admin::status::{self, Describe};
 use crate::admin::{departure, observations, socket};
+use crate::backup::recipients_file;
 use crate::backup::scheduler::{BackupPlan, WATCH};
 use crate::certs::tls::TlsError;
 use crate::exit::Replaced;
@@ -165,8 +166,19 @@ impl Life {
         page
     }
 
-    /// Makes the scheduled backups. The names of plain files begin with `name`.
+    /// Makes the scheduled backups. The names of plain files begin with `name`. It also leaves the
+    /// public keys for the backups of the stopped node.
     pub fn make_backups(&self, name: &'static str) {
+        let saved = recipients_file::save(&self.data_dir, self.backups.public_keys());
+        let attempt = "record the keys of backups in the data directory";
+        if let Some(error) = self.node.task_errors().record("backup-keys", attempt, &saved) {
+            tracing::error!(
+                %error,
+                "`backup` will need --backup-recipients while this node is stopped; check the \
+                 disk, and restart the node"
+            );
+        }
+
         if !self.backups.is_empty() {
             let making = self.backups.clone().run(self.node.clone(), self.tasks.clone(), name);
             self.tasks.spawn(WATCH, making);
@@ -309,8 +321,14 @@ impl Life {
         if self.was_removed() && !self.node.internal().is_replaced() {
             socket::note_removal(&self.data_dir);
         }
+
+        let began = Instant::now();
+        if self.end().is_none() && !self.tasks.stop.is_cancelled() {
+            self.backups.archive_last_writes(&self.node).await;
+        }
+        let left = self.program.stop_timeout.saturating_sub(began.elapsed());
         self.stop_tasks().await;
-        self.node.shutdown_within(self.program.stop_timeout).await
+        self.node.shutdown_within(left).await
     }
 
     pub async fn stop_tasks(&self) {

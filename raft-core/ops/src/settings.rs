@@ -136,7 +136,7 @@ pub struct NodeFlags {
     /// between the backups.
     #[arg(long, value_name = "TIME", value_parser = duration, help_heading = "Backups")]
     pub backup_log_every: Option<Duration>,
-    /// Number of backups that are kept [default: 7].
+    /// Number of periods whose backups are kept [default: 7].
     #[arg(long, value_name = "NUMBER", value_parser = count, help_heading = "Backups")]
     pub backup_keep: Option<usize>,
     /// Form no new cluster while --backup-dir or --backup-url holds backups. A node without data

@@ -10,17 +10,21 @@ use axum::http::StatusCode;
 use axum::{Json, Router, routing};
 use raft_core_sqlite::operator::{self, Running, Settings};
 use raft_core_sqlite::{Database, Error, Service, sql};
+use rusqlite::ffi::SQLITE_CONSTRAINT_UNIQUE;
 use tokio::signal::unix::{SignalKind, signal};
 
 const SCHEMA: &str =
     "CREATE TABLE IF NOT EXISTS postings (reference TEXT, account TEXT, amount INTEGER);
      CREATE INDEX IF NOT EXISTS by_account ON postings (account, amount);";
+/// A key is forgotten in time, so only this keeps a late repetition from counting twice.
+const UNIQUE_REFERENCES: &str = "CREATE UNIQUE INDEX by_reference ON postings (reference)";
 const POST: &str = "INSERT INTO postings (reference, account, amount) VALUES (?, ?, ?)";
 const BALANCE: &str = "SELECT coalesce(sum(amount), 0) FROM postings WHERE account = ?";
 const COVERED: &str =
     "SELECT sum(amount) FROM postings WHERE account = ? GROUP BY account HAVING sum(amount) >= 0";
 
-const LEDGER: Service = Service::new("ledger", &[SCHEMA]).invoked_as("sql_ledger cluster");
+const LEDGER: Service =
+    Service::new("ledger", &[SCHEMA, UNIQUE_REFERENCES]).invoked_as("sql_ledger cluster");
 
 #[derive(clap::Parser)]
 enum Command {
@@ -64,7 +68,11 @@ async fn balance(db: State<Database>, Path(account): Path<String>) -> Answer {
 fn failure(error: Error) -> (StatusCode, String) {
     let status = match error {
         Error::UnexpectedRows { .. } => return (StatusCode::CONFLICT, "overdrawn".into()),
+        _ if error.sqlite_code() == Some(SQLITE_CONSTRAINT_UNIQUE) => {
+            return (StatusCode::CONFLICT, "already posted".into());
+        }
         _ if error.is_key_reused() => StatusCode::UNPROCESSABLE_ENTITY,
+        _ if error.may_have_happened() => StatusCode::GATEWAY_TIMEOUT,
         _ if error.is_unavailable() => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::INTERNAL_SERVER_ERROR,
     };

@@ -12,15 +12,22 @@ use std::io::{Write as _, stderr, stdout};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgMatches, FromArgMatches, Parser, Subcommand};
+use raft_core_ops::internal::cli::output::warning;
 use raft_core_ops::internal::embedded::apart::Apart;
-use raft_core_ops::internal::embedded::sql::{send, start};
+use raft_core_ops::internal::embedded::sql::{confirmed_index, query, send, start, write};
 use raft_core_ops::internal::settings::DataDir;
 pub use raft_core_ops::{Error, Running, Settings};
 use raft_core_ops::{Operator, OperatorCommand};
 
 use crate::database::handle::Database;
 use crate::database::service::Service;
+use crate::plain::{self, Exported};
+
+const UNCONFIRMED_EXPORT: &str = "no leader has confirmed that this database is current, so the \
+    export may lack writes that the cluster has acknowledged. To be sure, export the database of \
+    a running member, and name its --data-dir";
 
 /// The operator's commands, as a clap subcommand. They are those of every cluster, such as
 /// `status`, `backup` and `log`, and also `query`, `execute`, `import` and `export`. Later releases
@@ -51,6 +58,9 @@ enum Sql {
         /// The statements, separated by semicolons, without BEGIN and COMMIT.
         #[arg(allow_hyphen_values = true)]
         sql: String,
+        /// Idempotency key. While the cluster keeps it, a repetition gets the first result.
+        #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+        key: Option<String>,
         #[command(flatten)]
         data: DataDir,
     },
@@ -70,6 +80,8 @@ enum Sql {
         database: PathBuf,
         /// The plain database to create.
         plain: PathBuf,
+        #[command(flatten)]
+        data: DataDir,
     },
 }
 
@@ -129,17 +141,31 @@ impl Service {
             Choice::Sql(Apart(command)) => command,
         };
         let outcome = match command {
-            Sql::Query { sql, data } => return send(&operator, &data, sql, false).await,
-            Sql::Execute { sql, data } => return send(&operator, &data, sql, true).await,
+            Sql::Query { sql, data } => return send(&operator, &data, query(sql)).await,
+            Sql::Execute { sql, key, data } => {
+                return send(&operator, &data, write(sql, key)).await;
+            }
             Sql::Import { database, backup, migrations } => {
                 self.import(database, migrations, &backup).map(|_| {
                     let (backup, command) = (backup.display(), self.command);
                     format!("Wrote {backup}. Load it on one node with `{command} restore`.")
                 })
             }
-            Sql::Export { database, plain } => self.export(database, &plain).map(|migrations| {
-                format!("Wrote {}, whose last migration is number {migrations}.", plain.display())
-            }),
+            Sql::Export { database, plain, data } => {
+                // This comes first, so that the file has all that the node has confirmed.
+                let confirmed = confirmed_index(&operator, &data).await;
+                plain::export(self.definition, &database, &plain).map(|exported| {
+                    let Exported { migrations, last } = exported;
+                    if confirmed.is_none_or(|index| last.index < index) {
+                        warning(UNCONFIRMED_EXPORT);
+                    }
+                    format!(
+                        "Wrote {} with the state up to {last}. Its last migration is number \
+                         {migrations}.",
+                        plain.display()
+                    )
+                })
+            }
         };
 
         match outcome {

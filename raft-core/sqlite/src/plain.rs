@@ -6,6 +6,8 @@ use std::path::Path;
 use std::{fs, thread};
 
 use bytes::Bytes;
+use raft_core::Position;
+use raft_core::internal::{applied_in, check_plain_name};
 use raft_core::offline::backup::BackupSummary;
 use raft_core::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
@@ -73,20 +75,30 @@ impl<M: SqliteMachine> Store<M> {
     /// Copies the database of a member to a new, plain database, and returns the number of its last
     /// migration. The member may be running: the copy shows one position. Blocks.
     pub fn export(database: impl AsRef<Path>, plain: impl AsRef<Path>) -> Result<u32, Error> {
-        export(Definition::of::<M>(), database.as_ref(), plain.as_ref())
+        Ok(export(Definition::of::<M>(), database.as_ref(), plain.as_ref())?.migrations)
     }
 }
 
-pub(crate) fn export(build: Definition, database: &Path, plain: &Path) -> Result<u32, Error> {
+/// The state that an export holds.
+pub(crate) struct Exported {
+    pub(crate) migrations: u32,
+    #[cfg_attr(not(feature = "operator"), allow(dead_code, reason = "only operators see it"))]
+    pub(crate) last: Position,
+}
+
+pub(crate) fn export(build: Definition, database: &Path, plain: &Path) -> Result<Exported, Error> {
+    check_plain_name(plain).map_err(|error| Error::File(error.to_string()))?;
     let open = || {
         let view = File::new(database, build)?.view()?;
         if !state::exists(&view)? {
             return Err(Error::File("it is not the database of a node".into()));
         }
         state::check_format(&view)?;
-        Ok((State::read(&view)?.migrated, view))
+        let migrations = State::read(&view)?.migrated.number;
+        let last = applied_in(&state::records(&view)?);
+        Ok((Exported { migrations, last }, view))
     };
-    let (migrated, view) = open().map_err(|error| error.at(database))?;
+    let (exported, view) = open().map_err(|error| error.at(database))?;
 
     system::open_private(fs::OpenOptions::new().create_new(true), plain)
         .map_err(|error| Error::io(error).at(plain))?;
@@ -94,7 +106,7 @@ pub(crate) fn export(build: Definition, database: &Path, plain: &Path) -> Result
         let _ = fs::remove_file(plain);
         return Err(error.at(plain));
     }
-    Ok(migrated.number)
+    Ok(exported)
 }
 
 fn on_large_stack<T: Send>(work: impl FnOnce() -> Result<T, Error> + Send) -> Result<T, Error> {

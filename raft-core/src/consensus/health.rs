@@ -10,6 +10,7 @@ use crate::consensus::Engine;
 use crate::consensus::peers::catch_up::{Report, Standing};
 use crate::consensus::sessions::keys::growth::Usage;
 use crate::consensus::start::kept_store::KeptStore;
+use crate::identity::restore_point::RestorePoint;
 use crate::types::build_id::BuildId;
 
 impl Engine {
@@ -46,6 +47,11 @@ impl Engine {
     /// Returns the store that waits for a leader with its history, if there is one.
     pub(crate) fn kept_store(&self) -> Option<KeptStore> {
         self.kept_store.borrow().clone()
+    }
+
+    /// Returns the state at which this cluster began, if it was restored on this node.
+    pub(crate) fn restore_point(&self) -> Option<RestorePoint> {
+        self.restore_point
     }
 
     /// Lets leaders replace the state of that store. Returns `false` if they already could.

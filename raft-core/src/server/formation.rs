@@ -89,6 +89,7 @@ impl Service {
             applied: applied.map(|at| proto::Position { term: at.term, index: at.index }),
             voters: u32::try_from(self.engine.members().voters.len()).unwrap_or(u32::MAX),
             is_held: self.engine.guards().is_held.load(Ordering::Relaxed),
+            restore_point: self.engine.restore_point().filter(|_| to.is_member).map(Into::into),
             ..proto::HelloReply::default()
         };
         if let Some(FormationService { formation_state, .. }) = &self.assembly {

@@ -5,7 +5,6 @@ use futures_util::stream::FuturesUnordered;
 use telegraph_proto::raft::Vote;
 use tonic::Status;
 
-use crate::consensus::start::kept_store::UNRELATED;
 use crate::server::{DEFAULT_DEADLINE, Service};
 use crate::telemetry::event::Event;
 use crate::types::waiting::BlockReason;
@@ -20,13 +19,17 @@ impl Service {
         // The leader may have joined after the store was last written, so the others are asked too.
         let greet = |id| self.members.hello(id, DEFAULT_DEADLINE);
         let mut greetings = FuturesUnordered::from_iter(registry.others().into_iter().map(greet));
-        while !store.may_yield_to(registry, vote.unwrap_or_default().term) {
-            if greetings.next().await.is_none() {
-                let why = format!("the state machine's store is kept, because {UNRELATED}");
+        let term = vote.unwrap_or_default().term;
+        let mut restore_point = None;
+        while let Some(refusal) = store.refusal(registry, term, restore_point) {
+            let Some(greeting) = greetings.next().await else {
+                let why = format!("the state machine's store is kept, because {refusal}");
                 let blocked = Event::Blocked { why: BlockReason::Vetoed(why.clone()) };
                 self.engine.observer().events.emit_lasting(blocked);
                 return Err(Status::unavailable(why));
-            }
+            };
+            let told = greeting.ok().and_then(|reply| reply.restore_point);
+            restore_point = restore_point.or(told.map(Into::into));
         }
 
         if self.engine.yield_kept_store() {

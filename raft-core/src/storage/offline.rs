@@ -16,7 +16,7 @@
 //!    [`restore`](restore::restore), all **from the same file, with the same members**.
 //! 3. Start the nodes with that member list. They form another cluster with another id. It and any
 //!    remaining nodes of the old cluster reject each other. Everything up to the backup is there;
-//!    later acknowledged writes are lost.
+//!    later acknowledged writes are lost. A node whose store still has them does not start.
 //!
 //! To continue from the state of one stopped node, take the backup from that node's directory, or
 //! turn that directory itself into one of a new cluster with [`recover`](recover::recover).
@@ -32,6 +32,7 @@ pub(crate) mod image_backup;
 pub(crate) mod join;
 mod locked_dir;
 pub mod log;
+pub(crate) mod plain_text;
 pub(crate) mod preflight;
 pub mod recover;
 pub mod rejoin;

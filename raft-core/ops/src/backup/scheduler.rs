@@ -19,11 +19,11 @@ use futures_util::future::{BoxFuture, join, join_all};
 use raft_core::{Node, NodeBuilder};
 use raft_core_base::metrics::Page;
 use telegraph_proto::admin::{Check, ScheduledBackupReply};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use crate::backup::scheduler::archived_backups::{Archive, TICK, has_cluster};
-use crate::backup::scheduler::archived_log::{KEEP_LOG_BYTES, LogArchive, reach_backup};
+use crate::backup::scheduler::archived_log::{KEEP_LOG_BYTES, LogArchive, reach_backup, reach_end};
 use crate::backup::scheduler::continuity::{advice, note_start};
 use crate::backup::scheduler::findings::Shared;
 use crate::backup::scheduler::plain_backups::{BackupSchedule, log_problem};
@@ -43,6 +43,9 @@ const ENCRYPTION: &str = "encryption";
 /// Time beyond its period after which the archived log counts as failing: enough for an election
 /// and a retry.
 const LOG_GRACE: Duration = Duration::from_mins(2);
+
+/// Time for the last piece of a stopping node. Docker kills it after 10 s by default.
+const LAST_PIECE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A setting that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -261,6 +264,24 @@ impl BackupPlan {
         }
         failures.extend(files.iter().map(|file| format!("{file} was made")));
         refuse(&failures.join("; "))
+    }
+
+    /// Archives the last writes of a node that is about to stop. Its tasks must still run.
+    pub(crate) async fn archive_last_writes(&self, node: &Node) {
+        if !has_cluster(node) || node.internal().is_fenced() {
+            return;
+        }
+        let archives = self.locations().filter(|it| it.log_every.is_some());
+        let waits = archives.map(|archive| async {
+            if timeout(LAST_PIECE_TIMEOUT, reach_end(archive, node)).await.is_err() {
+                tracing::warn!(
+                    location = %archive.schedule.directory.display(),
+                    "the archived log may lack the last writes before this stop; keep the data \
+                     directory, or run `backup FILE` on it"
+                );
+            }
+        });
+        join_all(waits).await;
     }
 
     /// Returns the time of the newest scheduled backup, since 1970.

@@ -9,6 +9,7 @@ use anyhow::{Context as _, ensure};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use raft_core::Position;
+use raft_core::internal::check_plain_name;
 use raft_core::offline::backup::BackupSummary;
 use serde_json::{Value, json};
 use telegraph_proto::admin::ScheduledBackupRequest;
@@ -17,6 +18,7 @@ use telegraph_proto::admin::backup_schedule_service_client::BackupScheduleServic
 use crate::admin::query::refusal;
 use crate::admin::socket::AdminError;
 use crate::backup::layout::plaintext;
+use crate::backup::recipients_file;
 use crate::backup::request::{Extent, Made, back_up, back_up_stopped};
 use crate::backup::store::directory::is_backup;
 use crate::backup::store::encryption::Recipients;
@@ -43,7 +45,7 @@ pub struct BackupArgs {
     #[command(flatten)]
     source: RecipientsSource,
     /// Encrypt the backup to these public keys from `age-keygen`, separated by commas, or give
-    /// `none` for a plain one [default: those of the settings, or else of the running member].
+    /// `none` for a plain one [default: those of the settings, or else of the member].
     #[arg(long, value_name = "PUBLIC_KEYS")]
     backup_recipients: Vec<String>,
     #[command(flatten)]
@@ -112,6 +114,9 @@ impl BackupArgs {
         );
         let chosen = choose_recipients(&backup_recipients, self.source, program, &target);
         let to = Output { file, recipients: Box::pin(chosen).await? };
+        if to.recipients.is_empty() {
+            check_plain_name(&to.file)?;
+        }
         if to.recipients.is_unset() && !to.is_standard() {
             plaintext::check_file(&to.file).await?;
         }
@@ -160,7 +165,7 @@ impl BackupArgs {
     }
 }
 
-/// Returns the choice of the command or its settings, or else that of the running node. A `none` in
+/// Returns the choice of the command or its settings, or else that of the node. A `none` in
 /// the settings yields to the node's keys, because the node's own flags may have overridden it.
 async fn choose_recipients(
     given: &[String],
@@ -175,13 +180,13 @@ async fn choose_recipients(
     }
 
     let node = target.node(program, Duration::ZERO);
-    let running = match node.status().await {
+    let own = match node.status().await {
         Ok(status) => status.backup_recipients,
         // The backup itself finds out whether the node is stopped, and fails otherwise.
-        Err(error) if error.is::<AdminError>() => Vec::new(),
+        Err(error) if error.is::<AdminError>() => recipients_file::load(&node.data_dir)?,
         Err(error) => return Err(error),
     };
-    if running.is_empty() { Ok(given) } else { parse(&running) }
+    if own.is_empty() { Ok(given) } else { parse(&own) }
 }
 
 async fn make_scheduled(of: &Particulars, target: &Target) -> anyhow::Result<ExitCode> {

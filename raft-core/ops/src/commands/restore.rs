@@ -5,10 +5,11 @@ use std::process::ExitCode;
 
 use anyhow::{bail, ensure};
 use clap::Args;
+use raft_core::internal::BACKUP_RECIPIENTS;
 use raft_core::offline::identity::identity;
 use raft_core::offline::log::verify_log;
 use raft_core::offline::recover::recover_only;
-use raft_core::offline::restore::{Restore, Restored, restore};
+use raft_core::offline::restore::{Restore, Restored, give_up_later_writes, restore};
 
 use crate::admin::socket::{REMOVED, SOCKET};
 use crate::backup::request::BACKED_UP;
@@ -112,10 +113,17 @@ impl<D: Destination> RestoreArgs<D> {
         let backup = Backup::read(&plain.path, of.content)?.named(base);
         backup.doubt(locations.backup_dir.as_deref(), of.content).iter().for_each(|it| warning(it));
 
+        let described = |end: Option<String>| {
+            let past = self.moment.past.map(|it| format!(" --past {it}"));
+            format!("{}{}{}", base.display(), end.unwrap_or_default(), past.unwrap_or_default())
+        };
         // These words give the same state again, also after the archived log has grown.
-        let mut shown = base.display().to_string();
-        shown.extend(reached.map(|it| format!(" --until {}", it.last)));
-        shown.extend(self.moment.past.map(|it| format!(" --past {it}")));
+        let shown = described(reached.map(|it| format!(" --until {}", it.last)));
+        // But a moment would let the other members overwrite newer stores.
+        let for_others = match self.moment.names_moment() {
+            true => shown.clone(),
+            false => described(reached.map(|_| " --latest".into())),
+        };
 
         let wanted = wanted(config.clone(), *attempt);
         Box::pin(self.rivals.check(of.program, config, &plain.path, &wanted)).await?;
@@ -127,12 +135,15 @@ impl<D: Destination> RestoreArgs<D> {
         }
 
         let restored = restore(&plain.path, &wanted)?;
-        record(of, &wanted.data_dir, "restore", shown.clone());
+        if self.moment.names_moment() {
+            give_up_later_writes(&wanted.data_dir)?;
+        }
+        record(of, &wanted.data_dir, "restore", shown);
         give_to_owner(&wanted.data_dir, &[])?;
         let hold = self.hold.settle(of.program, config)?;
         line(&format!("Restored {backup}."));
         rewound.ending().iter().for_each(|it| line(it));
-        explain(of, &restored, &wanted, &shown, hold.as_deref());
+        explain(of, &restored, &wanted, &for_others, hold.as_deref());
         Ok(ExitCode::SUCCESS)
     }
 
@@ -152,9 +163,10 @@ impl<D: Destination> RestoreArgs<D> {
         match beyond {
             Ok(None) => Ok(()),
             Ok(Some(reach)) => bail!(
-                "nothing was restored, because {file} ends at {last}, and the archived log goes \
+                "nothing was restored, because {file} ends at {last}, and {} goes \
                  on. Run one of these:\n  to keep the writes up to {}\n    {}\n  to go back to \
                  this backup, without them\n    {step_back}",
+                reach.subject(),
                 reach.last,
                 typed.replacing(&self.file, &reach.arguments(has_key))
             ),
@@ -203,6 +215,7 @@ impl<D: Destination> RecoverArgs<D> {
         let own_files = [of.program.machine_files, &[SOCKET, REMOVED, BACKED_UP]].concat();
         let mut recovered = recover_only(&wanted, &own_files)?;
         recovered.left.retain(|path| !of.audit_log.iter().any(|log| path.ends_with(log.file)));
+        recovered.left.retain(|path| !path.ends_with(BACKUP_RECIPIENTS));
         record(of, &wanted.data_dir, "recover", String::new());
         give_to_owner(&wanted.data_dir, &recovered.left)?;
         let hold = self.hold.settle(of.program, config)?;

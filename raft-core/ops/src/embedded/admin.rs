@@ -17,7 +17,7 @@ use telegraph_proto::admin::{
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
-use crate::embedded::inspection::{Inspector, Lines, RunSql, SqlFailure, Subject};
+use crate::embedded::inspection::{Inspector, Lines, RunSql, SqlFailure, Subject, is_write};
 use crate::embedded::replica::{QUORUM_TIMEOUT, Replica};
 use crate::life::service::{Answer, refused};
 
@@ -86,9 +86,10 @@ impl InspectionService for Additions {
 
     async fn run_sql(&self, request: Request<RunSqlRequest>) -> Answer<JsonChunk> {
         let run_sql = self.run_sql.as_ref().ok_or_else(|| refused("this service takes no SQL"))?;
-        let RunSqlRequest { sql, is_write } = request.get_ref().clone();
+        let is_write = is_write(request.get_ref());
+        let asked = RunSqlRequest { is_write, ..request.get_ref().clone() };
         let running = async {
-            match run_sql(sql, is_write).await {
+            match run_sql(asked).await {
                 Ok(lines) => Ok(JsonChunk { text: lines.into_bytes() }),
                 Err(SqlFailure { why, may_have_happened: true }) => Err(Status::unknown(why)),
                 Err(SqlFailure { why, .. }) => Err(refused(why)),

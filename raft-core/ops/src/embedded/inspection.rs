@@ -12,7 +12,7 @@ use raft_core::command::{Handle, Protocol};
 use raft_core::error::SubscriptionError;
 use raft_core::internal::contents::BackupContents;
 use serde_json::json;
-use telegraph_proto::admin::JsonChunk;
+use telegraph_proto::admin::{JsonChunk, RunSqlRequest};
 use telegraph_proto::diagnosis::with_causes;
 use tokio::runtime::Handle as Runtime;
 use tokio::sync::mpsc;
@@ -38,9 +38,9 @@ pub type Lines = BoxStream<'static, Result<JsonChunk, Status>>;
 /// Reads a running node, without its types.
 pub type Inspector = Arc<dyn Fn(Subject) -> Lines + Send + Sync>;
 
-/// Runs an operator's SQL, and returns lines of JSON. The flag allows it to write.
+/// Runs an operator's SQL, and returns lines of JSON.
 pub type RunSql =
-    Arc<dyn Fn(String, bool) -> BoxFuture<'static, Result<String, SqlFailure>> + Send + Sync>;
+    Arc<dyn Fn(RunSqlRequest) -> BoxFuture<'static, Result<String, SqlFailure>> + Send + Sync>;
 
 pub struct SqlFailure {
     pub why: String,
@@ -48,6 +48,10 @@ pub struct SqlFailure {
 }
 
 struct Pipe(mpsc::Sender<JsonChunk>);
+
+pub(super) fn is_write(request: &RunSqlRequest) -> bool {
+    request.is_write || request.key.is_some()
+}
 
 /// Returns the commands of a backup as they were proposed, without running `apply`.
 pub fn proposals<P: Protocol>(mut backup: BackupContents, after: Option<Position>) -> Lines {

@@ -7,13 +7,14 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 use raft_core::error::StartError;
 use raft_core::{Node, NodeBuilder};
+use telegraph_proto::admin::JsonChunk;
+pub use telegraph_proto::admin::RunSqlRequest;
 use telegraph_proto::admin::inspection_service_client::InspectionServiceClient;
-use telegraph_proto::admin::{JsonChunk, RunSqlRequest};
 use tonic::Status;
 
-use crate::admin::query::{LocalNode, NotServing};
+use crate::admin::query::{ANSWER_TIMEOUT, LocalNode, NotServing};
 use crate::embedded::error::Error;
-use crate::embedded::inspection::RunSql;
+use crate::embedded::inspection::{RunSql, is_write};
 use crate::embedded::listing::print;
 use crate::embedded::operator::Operator;
 use crate::embedded::running::Running;
@@ -25,7 +26,7 @@ use crate::settings::DataDir;
 const TIMEOUT: Duration = Duration::from_mins(5);
 
 const UNKNOWN_OUTCOME: &str = "the outcome is unknown, because the node has not answered. The \
-    statements may still be applied, so check before you run them again";
+    statements may still be applied, so check before you run them again without a --key";
 
 /// Works like [`Operator::start`], and lets the admin socket take SQL.
 pub async fn start<N: AsRef<Node>, F: Future<Output = Result<N, StartError>>>(
@@ -37,12 +38,34 @@ pub async fn start<N: AsRef<Node>, F: Future<Output = Result<N, StartError>>>(
     operator.start_with(settings, start, run_sql).await
 }
 
+/// Returns the request that runs a query.
+#[must_use]
+pub fn query(sql: String) -> RunSqlRequest {
+    RunSqlRequest { sql, is_write: false, key: None }
+}
+
+/// Returns the request that runs a write.
+#[must_use]
+pub fn write(sql: String, key: Option<String>) -> RunSqlRequest {
+    RunSqlRequest { sql, is_write: key.is_none(), key }
+}
+
+/// Returns an index up to which the running node has applied all acknowledged writes. Returns
+/// `None` if no node runs, or if it has no leader.
+pub async fn confirmed_index(operator: &Operator, data: &DataDir) -> Option<u64> {
+    let node =
+        LocalNode { program: operator.program, data_dir: data.path(), limit: ANSWER_TIMEOUT };
+    // A query waits for those writes.
+    ask(&node, query("SELECT 1".into())).await.ok()?;
+    Some(node.status().await.ok()?.applied_index)
+}
+
 /// Sends SQL to the running node, prints the answer or the failure, and returns the exit code.
-pub async fn send(operator: &Operator, data: &DataDir, sql: String, is_write: bool) -> ExitCode {
+pub async fn send(operator: &Operator, data: &DataDir, request: RunSqlRequest) -> ExitCode {
     let program = operator.program;
     let node = LocalNode { program, data_dir: data.path(), limit: TIMEOUT };
     let sending = async {
-        let lines = ask(&node, RunSqlRequest { sql, is_write }).await?;
+        let lines = ask(&node, request).await?;
         print(program, stream::iter([Ok(lines)]).boxed()).await
     };
     sending.await.map_or_else(|error| report(program.name, &error), |()| ExitCode::SUCCESS)
@@ -50,7 +73,7 @@ pub async fn send(operator: &Operator, data: &DataDir, sql: String, is_write: bo
 
 /// Returns the node's answer. If none comes, the error says that a write may have happened.
 async fn ask(node: &LocalNode, request: RunSqlRequest) -> anyhow::Result<JsonChunk> {
-    let is_write = request.is_write;
+    let is_write = is_write(&request);
     let answer = node.call(async |to| {
         // The node limits the rows, but their JSON can be several times as long.
         let mut client = InspectionServiceClient::new(to).max_decoding_message_size(usize::MAX);
@@ -83,7 +106,7 @@ mod tests {
             data_dir: directory.path().into(),
             limit: Duration::from_millis(50),
         };
-        let request = |is_write| RunSqlRequest { sql: "SELECT 1".into(), is_write };
+        let request = |is_write| RunSqlRequest { sql: "SELECT 1".into(), is_write, key: None };
 
         let write = ask(&node, request(true)).await.unwrap_err();
         assert_eq!(write.to_string(), UNKNOWN_OUTCOME);

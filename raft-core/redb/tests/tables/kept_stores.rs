@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use raft_core::error::StartError;
 use raft_core::internal::testing::{Environment, ShiftedClock};
+use raft_core::offline::backup::{Tail, backup};
 use raft_core::offline::recover::recover;
-use raft_core::offline::restore::Restore;
+use raft_core::offline::restore::{Restore, give_up_later_writes, restore};
 use raft_core::{Event, Node, NodeBuilder};
 use raft_core_redb::{RedbNode, Store};
 use tempfile::tempdir;
@@ -149,6 +150,88 @@ async fn a_cluster_that_was_recovered_a_month_before_does_not_get_the_store() {
     found(&store, alone(&data).environment(later), &SOLD).await.shutdown().await.unwrap();
 
     assert!(matches!(beside(&store, alone(&staging)).await, Err(StartError::ForeignStore(_))));
+    assert_untouched(&store, alone(&data)).await;
+}
+
+/// The ways in which a store meets a cluster that was restored.
+#[derive(Clone, Copy, Debug)]
+enum Meeting {
+    FirstStart,
+    /// The restored directory has had its first start with another store.
+    LaterStart,
+    Join,
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restored_cluster_replaces_a_newer_store_only_by_the_operators_choice() {
+    for meeting in [Meeting::FirstStart, Meeting::LaterStart, Meeting::Join] {
+        for (is_newer, is_chosen) in [(false, false), (true, false), (true, true)] {
+            let trio = Trio::new();
+            let [store, old, file, other_store] = [10, 11, 12, 13].map(|nth| trio.directory(nth));
+            let backed_up = if is_newer { &SOLD[..2] } else { &SOLD[..] };
+            found(&store, alone(&old), backed_up).await.shutdown().await.unwrap();
+            backup(&old, &file, Tail::Whole).unwrap();
+            if is_newer {
+                found(&store, alone(&old), &SOLD[2..]).await.shutdown().await.unwrap();
+            }
+
+            let data_dir = trio.directory(0);
+            let members = vec![trio.member(0)];
+            restore(&file, &Restore { data_dir, node_id: 1, members, attempt: 0 }).unwrap();
+            if is_chosen {
+                give_up_later_writes(&trio.directory(0)).unwrap();
+            }
+
+            let outcome = meet(meeting, &trio, &store, &other_store).await;
+            if is_newer && !is_chosen {
+                let refusal = outcome.expect_err("it keeps the store");
+                assert!(refusal.contains("ahead of the state that was restored"), "{refusal}");
+                assert_untouched(&store, alone(&old)).await;
+            } else {
+                assert_eq!(outcome.unwrap(), backed_up, "{meeting:?}");
+            }
+        }
+    }
+}
+
+/// Returns the rows that `store` has afterwards, or why it is kept.
+async fn meet(
+    how: Meeting,
+    trio: &Trio,
+    store: &Path,
+    other: &Path,
+) -> Result<Vec<String>, String> {
+    match how {
+        Meeting::FirstStart => {}
+        Meeting::LaterStart => found(other, trio.founder(), &[]).await.shutdown().await.unwrap(),
+        Meeting::Join => {
+            let leader = found(other, trio.founder(), &[]).await;
+            let builder = trio.builder(1).cluster_id(leader.node().cluster_id());
+            let joined = beside(store, builder).await.unwrap();
+            let why = blocked(joined.node());
+            drop(trio.joiner(1, leader.node()).await);
+            let outcome = tokio::select! {
+                why = why => Err(why),
+                rows = holders(&joined) => Ok(rows),
+            };
+            joined.shutdown().await.unwrap();
+            return outcome;
+        }
+    }
+    let node = beside(store, trio.founder()).await.map_err(|error| error.to_string())?;
+    Ok(holders(&node).await)
+}
+
+#[tokio::test]
+async fn the_only_voter_keeps_a_store_that_is_ahead_of_its_directory() {
+    let root = tempdir().unwrap();
+    let [store, data, earlier] = ["store", "data", "earlier"].map(|it| root.path().join(it));
+    found(&store, alone(&data), &SOLD[..2]).await.shutdown().await.unwrap();
+    let copied = std::process::Command::new("cp").arg("-a").args([&data, &earlier]).status();
+    assert!(copied.unwrap().success());
+    found(&store, alone(&data), &SOLD[2..]).await.shutdown().await.unwrap();
+
+    assert!(matches!(beside(&store, alone(&earlier)).await, Err(StartError::ForeignStore(_))));
     assert_untouched(&store, alone(&data)).await;
 }
 

@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::ledger::{self, Outcome, Posting};
 
+/// A key is forgotten in time, so only this keeps a late repetition from counting twice.
+const UNIQUE_REFERENCES: &str = "CREATE UNIQUE INDEX by_reference ON postings (reference)";
+
 pub(crate) struct Ledger;
 
 #[derive(Serialize, Deserialize)]
@@ -18,7 +21,7 @@ impl SqliteMachine for Ledger {
     type Command = Command;
     type Reply = Outcome;
 
-    const MIGRATIONS: &[&str] = &[ledger::SCHEMA];
+    const MIGRATIONS: &[&str] = &[ledger::SCHEMA, UNIQUE_REFERENCES];
 
     fn apply(db: &Transaction, command: Command, _: &Context) -> Result<Outcome> {
         match command {

@@ -6,7 +6,6 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::{Json, Router, routing};
 use raft_core::command::KeyedRequest;
-use raft_core::error::{CommandError, ProposeError};
 use raft_core_host::embedded::Running;
 use raft_core_sqlite::{Error, SqliteNode};
 
@@ -45,12 +44,10 @@ async fn ready(app: State<App>) -> Result<(), Failure> {
 
 fn failure(error: Error) -> Failure {
     let status = match error {
-        Error::Rejected { .. }
-        | Error::Command(CommandError::Propose(
-            ProposeError::KeyReused { .. } | ProposeError::TooLarge { .. },
-        )) => StatusCode::UNPROCESSABLE_ENTITY,
-        // The caller may repeat the request at any node, and it is still applied only once.
-        _ => StatusCode::SERVICE_UNAVAILABLE,
+        _ if error.may_have_happened() => StatusCode::GATEWAY_TIMEOUT,
+        _ if error.is_unavailable() => StatusCode::SERVICE_UNAVAILABLE,
+        Error::Rejected { .. } | Error::Command(_) => StatusCode::UNPROCESSABLE_ENTITY,
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
     };
     (status, error.to_string())
 }

@@ -135,7 +135,7 @@ impl Service {
 
     /// Copies the database of a member to a plain one, as [`Store::export`] does. Blocks.
     pub fn export(self, database: impl AsRef<Path>, plain: impl AsRef<Path>) -> Result<u32, Error> {
-        plain::export(self.definition, database.as_ref(), plain.as_ref())
+        Ok(plain::export(self.definition, database.as_ref(), plain.as_ref())?.migrations)
     }
 
     async fn start_store(

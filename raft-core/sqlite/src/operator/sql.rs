@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use raft_core_ops::internal::embedded::inspection::{RunSql, SqlFailure};
+use raft_core_ops::internal::embedded::sql::RunSqlRequest;
 use rusqlite::{Connection, ffi};
 use serde_json::json;
 
@@ -17,8 +18,10 @@ const OUTPUT_BYTES_MAX: u64 = 3 << 20;
 
 pub(super) fn runner(db: &Database) -> RunSql {
     let db = db.clone();
-    Arc::new(move |text, is_write| {
-        let db = db.clone();
+    Arc::new(move |RunSqlRequest { sql: text, is_write, key }| {
+        // The service's own keys are its callers' to choose.
+        let db =
+            key.map_or_else(|| db.clone(), |key| db.with_key(format!("operator\0{key}").as_str()));
         Box::pin(async move {
             let lines = match is_write {
                 true => execute(&db, &text).await,

@@ -20,7 +20,7 @@ use crate::state_machine::{MachineError, OnDiskStateMachine, SnapshotWriter};
 use crate::storage::snapshot::file::SnapshotFile;
 
 /// Beginning of the id of such a snapshot.
-const MARK: &str = "imported-";
+pub const IMPORT_MARK: &str = "imported-";
 
 /// Why a node does not replace the source of an import.
 const CHANGED_SOURCE: &str = "it has other data than the import that was restored here, so \
@@ -45,7 +45,8 @@ pub(crate) fn capture(
 
     let schema = machine.declaration().map(|declared| declared.types.describe([]));
     let schema = schema.map(|it| with_binding_names(it.of_snapshots()).to_string());
-    let meta = describe(&state, format!("{MARK}{lineage}"), schema.unwrap_or_default().into());
+    let meta =
+        describe(&state, format!("{IMPORT_MARK}{lineage}"), schema.unwrap_or_default().into());
     machine.belongs_to(lineage)?;
     let image = machine.snapshot()?;
     let body = move |to: &mut dyn Write| {
@@ -62,7 +63,7 @@ pub(super) fn is_source(
     snapshot: &SnapshotFile,
 ) -> Result<bool, StartError> {
     let is_import =
-        snapshot.meta.id.strip_prefix("restored-").is_some_and(|id| id.starts_with(MARK));
+        snapshot.meta.id.strip_prefix("restored-").is_some_and(|id| id.starts_with(IMPORT_MARK));
     // A state in memory and tables are filled from a source, and never are one.
     let is_filled = typed_support(machine).is_some_and(|typed| !typed.is_own_store);
     if !is_import || is_filled || !machine.holds_data()? {

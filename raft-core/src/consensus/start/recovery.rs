@@ -5,8 +5,8 @@
 //! its records
 //! - are missing or damaged although entries were committed on this node,
 //! - name an entry before the first one in the log, so that the entries in between are gone, or
-//! - name an entry that the log does not have, or has with another term: power was lost after the
-//!   entry was applied and before it was written, and it may never have been committed by others.
+//! - name an entry that the log does not have, or has with another term, as after damage to the
+//!   log's end. The leader then sends the entries again.
 //!
 //! It is also rebuilt if it has other members than the log, as after a restore, or the mark of a
 //! trial (`trial.rs`). But a store that this directory cannot rebuild is never reset
@@ -32,10 +32,12 @@ use crate::consensus::machine::worker::Machine;
 use crate::consensus::records::engine_records::{EngineRecords, EngineState};
 use crate::consensus::records::trial;
 use crate::consensus::start::imported::is_source;
-use crate::consensus::start::kept_store::{Directory, KeptStore, UNRELATED, UNREPLICATED};
+use crate::consensus::start::kept_store::{
+    AHEAD_OF_LOG, Directory, KeptStore, UNREPLICATED, is_last_copy,
+};
 use crate::error::{ChangedReply, SchemaChange, StartError};
 use crate::runtime::fatal_error::Cause;
-use crate::state_machine::MachineError;
+use crate::state_machine::{MachineError, typed_support};
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::SnapshotFile;
 use crate::telemetry::event::Event;
@@ -142,7 +144,8 @@ pub(crate) async fn recover(
     let kept = KeptStore::of(&found);
 
     if log.state().last.is_none() && newest.is_none() {
-        if kept.is_some() {
+        if let Some(store) = &kept {
+            store.log();
             let engine_state = EngineState::default();
             return Ok(Recovered { engine_state, rebuilt: false, is_paced, kept });
         }
@@ -163,11 +166,8 @@ pub(crate) async fn recover(
         },
         Err(_) => "the state machine's records are corrupt",
     };
-    let term = log.state().last.map_or(0, |last| last.term);
-    if kept.zip(data).is_some_and(|(store, data)| store.is_foreign(data, term, &snapshot))
-        && has_same_members(log, &found, &snapshot).map_err(damaged)? != Some(true)
-    {
-        return Err(StartError::ForeignStore(UNRELATED));
+    if let Some((store, data)) = kept.zip(data) {
+        check_rebuild(machine, log, &store, &found, &snapshot, data).await?;
     }
 
     // A trial has already replaced the source, and its commands must not pass for outside writes.
@@ -199,6 +199,31 @@ pub(crate) async fn recover(
         None => EngineState::default(),
     };
     Ok(Recovered { engine_state, rebuilt: !is_volatile, is_paced, kept: None })
+}
+
+/// Fails if a store with the records `found` may have data that the directory cannot rebuild.
+async fn check_rebuild(
+    machine: &Machine,
+    log: &dyn LogStore,
+    store: &KeptStore,
+    found: &EngineRecords,
+    snapshot: &EngineRecords,
+    data: Directory<'_>,
+) -> Result<(), StartError> {
+    let last = log.state().last.map(id_of).map(position).unwrap_or_default();
+    let is_same = has_same_members(log, found, snapshot).map_err(damaged)? == Some(true);
+    if let Some(refusal) = store.refusal_at_start(data, last.term, snapshot, is_same) {
+        store.log();
+        return Err(StartError::ForeignStore(refusal));
+    }
+
+    // An untyped store, such as a manager's, may be a view that can be wrong after a power loss.
+    let is_typed = machine.run(|it| typed_support(it).is_some()).await.map_err(stopped)?;
+    let log_end = last.index.max(snapshot.applied.map_or(0, |it| it.index));
+    if is_typed && is_last_copy(found, data, log_end) {
+        return Err(StartError::ForeignStore(AHEAD_OF_LOG));
+    }
+    Ok(())
 }
 
 /// Returns whether the machine is the source of a restored import. Fails if it has changed since.

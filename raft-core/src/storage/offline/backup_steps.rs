@@ -16,6 +16,7 @@ use crate::identity::{Identity, fence, schema_file};
 use crate::runtime::clock::{SystemClock, WallClock as _};
 use crate::storage::offline::error::OfflineError;
 use crate::storage::offline::log::entry_of;
+use crate::storage::offline::plain_text::check_plain_name;
 use crate::storage::replies::earlier::EarlierReplies;
 
 /// Size of the longest reply that a backup carries, in bytes. Release 0.1.2 restores it as a part
@@ -97,6 +98,7 @@ pub(in crate::storage) fn write_aside<T>(
     to: &Path,
     write: impl FnOnce(FileWriter, &Path) -> Result<T, OfflineError>,
 ) -> Result<T, OfflineError> {
+    check_plain_name(to)?;
     if to.exists() {
         return Err(OfflineError::refused(
             to,

@@ -26,7 +26,7 @@ const KEPT: &str = "before-recovery-";
 /// Names that a node gives in its data directory, besides its lock and identity (`identity.rs`).
 pub(super) const NODE_FILES: &str = "log log.restoring snapshots signing-key promise seen starts \
     retired reached lost peers addresses reserve schema clock log-time restore-hold feed-replies \
-    fenced inherited";
+    fenced inherited restore-point";
 
 /// Result of a recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]

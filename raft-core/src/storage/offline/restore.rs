@@ -19,6 +19,7 @@ use telegraph_proto::raft::BackupHead;
 use telegraph_proto::raft::entry::Payload;
 
 use crate::config::Config;
+use crate::identity::restore_point::RestorePoint;
 use crate::identity::text_file::DataFiles;
 use crate::identity::{DataDir, Identity, hold, schema_file};
 use crate::runtime::clock::{SystemClock, WallClock as _};
@@ -81,6 +82,9 @@ pub struct Restored {
 /// until a majority of the expected voters have joined
 /// ([`Node::awaited_voters`](crate::Node::awaited_voters)). [`lift_hold`] overrides that.
 ///
+/// The new cluster replaces no store that is ahead of the backup, unless you call
+/// [`give_up_later_writes`].
+///
 /// # Errors
 /// [`OfflineError::Damaged`] if the backup is damaged, before anything is written;
 /// [`OfflineError::Refused`] if the directory is not empty or the members are invalid.
@@ -107,6 +111,16 @@ pub fn lift_hold(data_dir: &Path) -> Result<(), OfflineError> {
     let _lock = lock_data_dir(data_dir)?;
     let files = DataFiles::new(Arc::new(RealDisk), data_dir);
     hold::set(&files, false).map_err(|source| OfflineError::io(data_dir, source))
+}
+
+/// Lets the cluster of a directory that was just restored replace stores that have later writes.
+///
+/// # Errors
+/// [`OfflineError::InUse`] while the node runs.
+pub fn give_up_later_writes(data_dir: &Path) -> Result<(), OfflineError> {
+    let _lock = lock_data_dir(data_dir)?;
+    let files = DataFiles::new(Arc::new(RealDisk), data_dir);
+    RestorePoint::Chosen.write(&files).map_err(|source| OfflineError::io(data_dir, source))
 }
 
 /// Works like [`restore`], in a directory that may contain files of no node.
@@ -237,7 +251,8 @@ fn restore_snapshot(
     Ok(leftover)
 }
 
-/// Creates the log: purged up to the snapshot, then the entries after it. Stores their replies.
+/// Creates the log: purged up to the snapshot, then the entries after it. Stores their replies, and
+/// the restore point.
 fn restore_log(
     mut reader: BackupReader,
     leftover: Option<BackupItem>,
@@ -255,7 +270,13 @@ fn restore_log(
     let mut rewriter = Rewriter { formed: head.snapshot.is_some(), restore };
     let mut replies = RestoredReplies::begin(files, &head).map_err(wrong)?;
     let (mut part, mut batch, mut bytes) = (leftover, Vec::new(), 0);
+    let mut time_unix_ms = head.snapshot.as_ref().map_or(0, |snapshot| snapshot.time_unix_ms);
+    let mut history = head.snapshot.as_ref().and_then(|snapshot| snapshot.history_sum);
     while let Some(BackupItem::Entry(entry, encoded)) = part {
+        if let Some(Payload::Command(command)) = &entry.payload {
+            time_unix_ms = time_unix_ms.max(command.time_unix_ms);
+            history = None;
+        }
         let (encoded, reply) = split_reply(encoded);
         let record = rewriter.record(entry, encoded);
         if let (Some(replies), Some(reply), 1..) = (&mut replies, reply, record.index) {
@@ -280,6 +301,11 @@ fn restore_log(
             "the backup contains no membership; restore from a different backup",
         ));
     }
+
+    let proto::Position { term, index } = head.last.unwrap_or_default();
+    let point = RestorePoint::Newest { last: Position { term, index }, time_unix_ms, history };
+    point.write(files).map_err(wrong)?;
+
     // Everything in a backup counts as committed, and the new cluster has given no vote yet. Its
     // terms begin above every term that the old cluster can have reached, since an election takes
     // longer than a millisecond. So no log position is assigned twice.

@@ -17,15 +17,27 @@ pub struct Posting {
 pub enum Outcome {
     Balance(i64),
     Overdrawn,
+    /// A posting with this reference was made before.
+    Repeated,
 }
 
 pub fn open(path: &Path) -> Result<Connection> {
     let db = Connection::open(path)?;
     db.execute_batch(
         "CREATE TABLE IF NOT EXISTS postings (reference TEXT, account TEXT, amount INTEGER);
-         CREATE INDEX IF NOT EXISTS by_account ON postings (account, amount);",
+         CREATE INDEX IF NOT EXISTS by_account ON postings (account, amount);
+         CREATE INDEX IF NOT EXISTS by_reference ON postings (reference);",
     )?;
     Ok(db)
+}
+
+/// A key is forgotten in time, so only this keeps a late repetition from counting twice.
+pub fn post_once(db: &Connection, posting: &Posting) -> Result<Outcome> {
+    let earlier = "SELECT 1 FROM postings WHERE reference = ?";
+    if db.prepare_cached(earlier)?.exists([&posting.reference])? {
+        return Ok(Outcome::Repeated);
+    }
+    post(db, posting)
 }
 
 pub fn post(db: &Connection, posting: &Posting) -> Result<Outcome> {

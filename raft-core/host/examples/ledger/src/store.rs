@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::ensure;
 use bytes::Bytes;
 use raft_core::command::Protocol;
-use raft_core::command::codec::{self, Undecodable, Unencodable};
+use raft_core::command::codec::{self, Undecodable};
 use raft_core::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
@@ -73,21 +73,20 @@ impl Protocol for Store {
     type Command = Command;
     type Reply = Outcome;
 
-    // Version 1 of this ledger proposed a bare `Posting`. These two methods keep its logs readable,
-    // and let it run beside this version. A new service needs neither.
-    fn decode_command(version: u32, bytes: &[u8]) -> Result<Command, Undecodable> {
-        if version == 1 { codec::decode(bytes).map(Command::Post) } else { codec::decode(bytes) }
+    // This is the third version of the ledger, whose first proposed a bare `Posting`. A new service
+    // needs neither method.
+    fn version_of(_: &Command) -> u32 {
+        3
     }
 
-    fn encode_command(version: u32, command: &Command) -> Result<Option<Vec<u8>>, Unencodable> {
-        let Command::Post(posting) = command;
-        (version == 1).then(|| codec::encode(posting)).transpose()
+    fn decode_command(version: u32, bytes: &[u8]) -> Result<Command, Undecodable> {
+        if version == 1 { codec::decode(bytes).map(Command::Post) } else { codec::decode(bytes) }
     }
 }
 
 impl OnDiskStateMachine for Store {
     fn declaration(&self) -> Option<Declaration> {
-        Some(Declaration::of::<Store>(2))
+        Some(Declaration::of::<Store>(3))
     }
 
     fn holds_data(&self) -> Result<bool, MachineError> {
@@ -107,7 +106,9 @@ impl OnDiskStateMachine for Store {
         let mut replies = Vec::new();
         for entry in all {
             replies.push(entry.apply_typed::<Store, _>(|command| match command {
-                Command::Post(posting) => ledger::post(&db, &posting),
+                // Earlier versions took a reference twice, and their entries must replay alike.
+                Command::Post(posting) if entry.version < 3 => ledger::post(&db, &posting),
+                Command::Post(posting) => ledger::post_once(&db, &posting),
             })?);
         }
         self.commits = commit(db, &changes(&replies)).map_err(MachineError::new)?;
@@ -209,8 +210,9 @@ fn the_store_obeys_the_laws() {
     let posting = |random: &mut Random| {
         let account = random.below(4).to_string();
         let amount = random.below(9) as i32 - 3;
-        let command = Command::Post(Posting { reference: "r".into(), account, amount });
-        raft_core::Command::new(codec::encode(&command).unwrap()).with_version(2)
+        let reference = random.below(1000).to_string();
+        let command = Command::Post(Posting { reference, account, amount });
+        raft_core::Command::new(codec::encode(&command).unwrap()).with_version(3)
     };
     MachineSuite::new(open, posting).check().unwrap();
 }

@@ -46,7 +46,9 @@ async fn post(State(app): State<App>, Json(posting): Json<Posting>) -> Answer<Ou
                 ProposeError::KeyReused { .. } | ProposeError::TooLarge { .. },
             ),
         ) => Err((StatusCode::UNPROCESSABLE_ENTITY, error.to_string())),
-        // The caller may repeat the request at any node, and it is still applied only once.
+        Err(error) if error.may_have_happened() => {
+            Err((StatusCode::GATEWAY_TIMEOUT, error.to_string()))
+        }
         Err(error) => Err(unavailable(error)),
     }
 }

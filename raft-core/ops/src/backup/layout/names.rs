@@ -163,14 +163,23 @@ impl Inventory {
     /// Returns the backups of a history that are older than those of `keep` periods. Duplicates
     /// within a period thus displace nothing.
     pub(crate) fn surplus(&self, history: &str, period_ms: u64, keep: usize) -> Vec<BackupName> {
-        let mut periods = BTreeSet::new();
         let newest_first = self.backups().into_iter().rev().filter(|it| it.history == history);
-        let surplus = newest_first.skip_while(|it| {
-            periods.insert(it.time_unix_ms / period_ms);
-            periods.len() <= keep
-        });
-        surplus.collect()
+        beyond_periods(newest_first, |it| it.time_unix_ms / period_ms, keep)
     }
+}
+
+/// Returns the backups that follow those of the first `keep` periods.
+pub(in crate::backup) fn beyond_periods<T>(
+    newest_first: impl Iterator<Item = T>,
+    period_of: impl Fn(&T) -> u64,
+    keep: usize,
+) -> Vec<T> {
+    let mut periods = BTreeSet::new();
+    let surplus = newest_first.skip_while(|it| {
+        periods.insert(period_of(it));
+        periods.len() <= keep
+    });
+    surplus.collect()
 }
 
 #[cfg(test)]

@@ -7,7 +7,8 @@ use std::fs::File;
 use std::io::{self, BufRead, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
+use raft_core::internal::contents::BackupOrigin;
 use raft_core::internal::join::Moment;
 use raft_core_base::disk::{Disk as _, RealDisk};
 use tempfile::NamedTempFile;
@@ -19,9 +20,11 @@ use crate::backup::layout::refusal::Refusal;
 use crate::backup::restore::moment::MomentFlags;
 use crate::backup::restore::pasts::{before_overlaps, concerned};
 use crate::backup::restore::point_in_time::{Rewound, check_no_gap};
+use crate::backup::restore::reach::Holding;
 use crate::backup::restore::search::{Route, doubt, is_location, or_newest};
 use crate::backup::store::encryption::Identity;
 use crate::backup::store::input::{BUNDLE_MAGIC, Input};
+use crate::cli::command_line::quoted;
 use crate::cli::output::{line, warning};
 
 /// More than the longest size and name.
@@ -34,7 +37,11 @@ pub async fn pack(source: &Path, moment: Option<Moment>, file: &Path) -> Result<
 }
 
 async fn pack_source(source: &Path, moment: Option<Moment>, file: &Path) -> Result<()> {
-    let (source, moment) = or_newest(source, moment, None).await?;
+    let location = source;
+    let (source, moment) = or_newest(location, moment, None).await?;
+    if moment.is_none() {
+        check_is_newest(location, &source).await?;
+    }
     doubt(&source, None).await.iter().for_each(|it| warning(it));
     if let Some(moment) = moment
         && let Some(route) = Route::find(&source, moment, None).await?
@@ -42,6 +49,26 @@ async fn pack_source(source: &Path, moment: Option<Moment>, file: &Path) -> Resu
         return pack_route(route, moment, file).await;
     }
     Input::open(&source).await?.save(None, file.into()).await
+}
+
+/// Fails if a directory has stood for the newest state, which is in `plain`, and another node's
+/// directory goes further. A script restores only the copy, which has no neighbours.
+async fn check_is_newest(directory: &Path, plain: &Path) -> Result<()> {
+    let Some(origin) = directory.is_dir().then(|| BackupOrigin::of(plain).ok()).flatten() else {
+        return Ok(());
+    };
+    let Some(reach) = Holding::of_backup(&origin).exceeded_beside(directory).await else {
+        return Ok(());
+    };
+    bail!(
+        "{} ends at {last}, and {} goes on to {}. To keep those writes, restore {}. To go back \
+         without them, add --until {last}",
+        directory.display(),
+        reach.subject(),
+        reach.last,
+        quoted(&reach.arguments(false)),
+        last = origin.summary().last
+    )
 }
 
 async fn pack_route(mut route: Route, moment: Moment, file: &Path) -> Result<()> {
@@ -118,6 +145,9 @@ pub async fn save(
 
     let rewound = Rewound::of(from, moment, identity, scratch.path()).await;
     let rewound = rewound.map_err(Refusal::without_commands)?;
+    if !moment.goes_back() {
+        check_is_newest(source, &rewound.plain.path).await?;
+    }
     Input::open(&rewound.plain.path).await?.save(None, file).await?;
     rewound.ending().iter().for_each(|it| line(it));
     Ok(())

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use raft_core::internal::IMPORT_MARK;
 use raft_core::internal::contents::{BackupContents, BackupOrigin};
 use raft_core::offline::backup::{BackupSummary, verify_backup};
 
@@ -101,6 +102,12 @@ impl Backup {
         let mut others = Vec::from_iter(files.into_iter().filter_map(with_origin));
         // To go back within one history is no mistake.
         others.retain(|(origin, _)| !self.content.is_data() || origin.is_foreign_to(&self.origin));
+        // The import of a member's store goes on with that member's positions.
+        let is_import =
+            self.summary.snapshot.as_ref().is_some_and(|it| it.id.starts_with(IMPORT_MARK));
+        let is_continued =
+            |other: &BackupOrigin| is_import && other.summary().last <= self.summary.last;
+        others.retain(|(origin, _)| !is_continued(origin));
         others.sort_by_key(|(origin, _)| origin.time_unix_ms());
         let mut intact = others.iter().filter_map(|(_, file)| Backup::read(file, content).ok());
         match intact.rfind(|it| it.content.is_data()) {

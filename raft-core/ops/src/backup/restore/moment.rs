@@ -49,7 +49,12 @@ impl MomentFlags {
 
     /// Returns whether the operator has asked for a state that need not be the newest.
     pub(crate) fn goes_back(self) -> bool {
-        self.end.before.is_some() || self.end.until.is_some() || self.past.is_some()
+        self.names_moment() || self.past.is_some()
+    }
+
+    /// Returns whether the operator has given up all writes after some moment.
+    pub(crate) fn names_moment(self) -> bool {
+        self.end.before.is_some() || self.end.until.is_some()
     }
 }
 

@@ -1,7 +1,8 @@
 //! Whether the backups of a cluster reach further than the data that an operator is about to use.
 //!
 //! A backup lacks the archived log after it, and a survivor may have been cut off long before the
-//! others were lost. The names alone show that, so no key is needed.
+//! others were lost. A node's directory of backups also lacks what the other nodes have stored
+//! beside it. Names and plain heads show all that, so no key is needed.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,9 +16,10 @@ use tokio::time::timeout;
 
 use crate::backup::layout::history::History;
 use crate::backup::layout::listing::{Depth, list_certain_end, outline};
-use crate::backup::layout::names::{BackupName, NO_ID, marks_of};
+use crate::backup::layout::names::{BackupName, NO_ID, is_mark, marks_of};
 use crate::backup::restore::search::is_location;
 use crate::backup::store::Store;
+use crate::backup::store::directory::{backups_within, neighbours};
 use crate::cli::output::warning;
 
 /// Maximum time to wait for a location, as for any answer of a store.
@@ -41,10 +43,12 @@ pub struct Holding {
     time_unix_ms: Option<u64>,
 }
 
-/// The end of the last unbroken chain of a history.
-#[derive(Debug)]
+/// The end of the last unbroken chain of a history, or of a backup outside any history.
+#[derive(Debug, Default)]
 pub struct Reach {
+    /// The history's folder, or that backup.
     folder: PathBuf,
+    is_file: bool,
     pub(crate) last: Position,
     last_unix_ms: u64,
     /// The end of the pieces, without the backups.
@@ -78,6 +82,8 @@ impl Holding {
     pub async fn exceeded_in(&self, locations: &[&Path]) -> Result<Option<Reach>> {
         let mut all = Vec::new();
         for location in locations {
+            // Of equal ones, the last is chosen.
+            all.extend(self.reaches_beside(location).await);
             all.extend(self.reaches_in(location).await?);
         }
         all.retain(|it| self.is_exceeded_by(it));
@@ -103,10 +109,22 @@ impl Holding {
         }
 
         // Whoever takes the end of a closed history wants its writes in place of the later ones.
-        if all.iter().any(|it| it.is_closed && self.is_end_of(it)) {
+        let wants_closed = all.iter().any(|it| it.is_closed && self.is_end_of(it));
+        if wants_closed {
             all.clear();
         }
         all.retain(|it| self.is_exceeded_by(it) && (node.archives_log || it.archived > self.last));
+
+        // A location stands for the newest state. Whoever names a file has seen the later files.
+        let mut beside = Vec::new();
+        let own = node.backup_dir.as_deref().into_iter().chain(directory_of(source));
+        for location in own.filter(|_| !wants_closed) {
+            beside.extend(self.reaches_beside(location).await);
+        }
+        let wants_newest = is_location(source);
+        beside.retain(|it| self.is_exceeded_by(it) && (wants_newest || it.archived > self.last));
+        // Of equal ones, the last is chosen.
+        all.splice(..0, beside);
 
         if is_joined {
             // A cluster that still runs has added to the source meanwhile.
@@ -117,6 +135,12 @@ impl Holding {
             all.extend(log_after(source).await?.map(|(_, reach)| reach));
         }
         Ok(all.into_iter().max_by_key(|it| it.last))
+    }
+
+    /// Works like [`Holding::exceeded_in`] for the neighbours of a directory alone.
+    pub(super) async fn exceeded_beside(&self, directory: &Path) -> Option<Reach> {
+        let all = Box::pin(self.reaches_beside(directory_of(directory)?)).await;
+        all.into_iter().filter(|it| self.is_exceeded_by(it)).max_by_key(|it| it.last)
     }
 
     fn is_exceeded_by(&self, reach: &Reach) -> bool {
@@ -134,14 +158,34 @@ impl Holding {
 
     /// Returns the current and the closed histories of the same cluster.
     async fn reaches_in(&self, location: &Path) -> Result<Vec<Reach>> {
-        let listed = timeout(TIMEOUT, Box::pin(self.list(location))).await;
+        let listed = timeout(TIMEOUT, Box::pin(self.list(location, Depth::All))).await;
         let listed = listed.with_context(|| format!("no answer within {TIMEOUT:?}")).flatten();
         listed.with_context(|| format!("{} was not read", location.display()))
     }
 
-    async fn list(&self, location: &Path) -> Result<Vec<Reach>> {
+    /// Returns what the same cluster has in the directories beside a location. Those may belong to
+    /// anybody, so they are not searched deeply, and one that cannot be read is passed over.
+    async fn reaches_beside(&self, location: &Path) -> Vec<Reach> {
+        let mut all = Vec::new();
+        for neighbour in neighbours(location) {
+            let histories = Box::pin(self.list(&neighbour, Depth::Histories)).await;
+            all.extend(histories.unwrap_or_default());
+            all.extend(backups_within(&neighbour).into_iter().filter_map(|it| self.reach_of(it)));
+        }
+        all
+    }
+
+    /// Returns `None` unless a file is a plain backup of the same cluster, and fit to be restored.
+    fn reach_of(&self, file: PathBuf) -> Option<Reach> {
+        let origin = file.is_file().then(|| BackupOrigin::of(&file))?.ok()?;
+        let Holding { marks, last, .. } = Holding::of_backup(&origin);
+        let is_usable = !marks.is_disjoint(&self.marks) && !origin.summary().is_fenced;
+        is_usable.then(|| Reach { folder: file, is_file: true, last, ..Reach::default() })
+    }
+
+    async fn list(&self, location: &Path, depth: Depth) -> Result<Vec<Reach>> {
         let store = Store::open(location)?;
-        let mut histories = outline(&store, "", Depth::All).await?.histories;
+        let mut histories = outline(&store, "", depth).await?.histories;
         histories.retain(|it| it.is_of(&self.marks) && (it.is_closed || !it.is_abandoned));
 
         let mut all = Vec::new();
@@ -151,6 +195,13 @@ impl Holding {
         }
         Ok(all)
     }
+}
+
+/// Returns the directory of backups that has a file, or the folder of a history.
+fn directory_of(source: &Path) -> Option<&Path> {
+    let is_history =
+        |folder: &Path| folder.file_name().is_some_and(|it| is_mark(&it.to_string_lossy()));
+    source.ancestors().find(|it| it.is_dir() && !is_history(it))
 }
 
 /// Returns whether one of two paths or URLs lies within the other.
@@ -186,6 +237,7 @@ impl Reach {
         let backup = history.backups.last()?;
         Some(Reach {
             folder: history.path(location),
+            is_file: false,
             last: chain.last,
             last_unix_ms: chain.last_unix_ms,
             archived: history.pieces.iter().map(|it| it.last).max().unwrap_or_default(),
@@ -196,12 +248,17 @@ impl Reach {
         })
     }
 
+    /// Says what goes on, in a refusal.
+    pub(crate) fn subject(&self) -> &'static str {
+        if self.is_file { "another node's backup" } else { "the archived log" }
+    }
+
     /// Returns the arguments of the restore that gets there. `has_key` leaves out `--identity`.
     pub fn arguments(&self, has_key: bool) -> Vec<String> {
         let mut words = vec![self.folder.display().to_string()];
         if self.has_gap {
             words.extend(["--until".into(), self.last.to_string()]);
-        } else {
+        } else if !self.is_file {
             words.push("--latest".into());
         }
         if self.is_encrypted && !has_key {

@@ -1,8 +1,8 @@
 //! Stores the applied entries in pieces, between the backups of `archived_backups.rs`.
 //!
 //! The names in the store say where to go on, so the nodes need no agreement. Each node fills its
-//! own directory. The leader fills a bucket, and the others add what it lacks once in each term: a
-//! new leader may have got those entries only within a snapshot.
+//! own directory. The leader fills a bucket up to the end of its lead. The others add what it lacks
+//! once in each term: a new leader may have got those entries only within a snapshot.
 //!
 //! Only the first piece of a start waits for a listing. Later ones go on from a cursor, which the
 //! listings of a [`Lister`] correct when they end.
@@ -101,6 +101,16 @@ pub(super) async fn reach_backup(archive: &Archive, node: &Node) {
     }
 }
 
+/// Has the rest of the log stored at once, and waits until it is, if that is this node's job.
+pub(super) async fn reach_end(archive: &Archive, node: &Node) {
+    archive.findings().is_stopping = true;
+    let applied = node.status().applied.index;
+    let is_own_job = || archive.is_in_charge(node) || archive.findings().owes_log;
+    while is_own_job() && archive.findings().logged_index < applied {
+        sleep(TICK / 50).await;
+    }
+}
+
 impl LogArchive {
     pub(super) fn new(archive: Arc<Archive>, node: Node, every: Duration) -> LogArchive {
         LogArchive {
@@ -142,6 +152,7 @@ impl LogArchive {
                     self.lister.list_within(self.pause);
                 }
             }
+            self.archive.findings().owes_log = self.circumstances.is_in_charge;
             sleep(TICK / 4).await;
         }
     }
@@ -177,9 +188,14 @@ impl LogArchive {
         }
 
         if now.is_in_charge != self.circumstances.is_in_charge {
-            let succeeds = now.is_in_charge && self.archive.is_bucket();
-            self.cursor = if succeeds { self.after_predecessor() } else { None };
-            self.due = Instant::now() + HEAD_START;
+            if now.is_in_charge {
+                self.cursor = self.after_predecessor().filter(|_| self.archive.is_bucket());
+                self.due = Instant::now() + HEAD_START;
+            } else {
+                // There may be no next leader, as when all nodes stop, so the rest is stored now.
+                self.cursor.take_if(|it| it.chains.is_empty());
+                self.due = Instant::now();
+            }
 
             let mut findings = self.archive.findings();
             findings.archived = now.is_in_charge.then(Archived::unknown);
@@ -266,7 +282,7 @@ impl LogArchive {
     }
 
     async fn store_if_due(&mut self) -> Result<()> {
-        let is_due = Instant::now() >= self.due;
+        let is_due = Instant::now() >= self.due || self.archive.findings().is_stopping;
         if !is_due && !self.pause.is_zero() {
             return Ok(());
         }

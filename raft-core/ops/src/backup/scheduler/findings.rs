@@ -70,6 +70,11 @@ pub(super) struct Findings {
     pub(super) archived: Option<Archived>,
     /// Index up to which this node has last completed the archived log, in any role.
     pub(super) logged_index: u64,
+    /// Whether the log was this node's job at the last look, which a hand-over does not end at
+    /// once.
+    pub(super) owes_log: bool,
+    /// Whether the node is stopping, so that a piece is always due.
+    pub(super) is_stopping: bool,
     /// Operators who wait for a backup.
     pub(super) requests: Requests,
 }

@@ -14,6 +14,7 @@ use raft_core_base::disk::{Disk as _, RealDisk, Replacement};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
+use crate::backup::layout::names::beyond_periods;
 use crate::backup::layout::plaintext;
 use crate::backup::scheduler::findings::{OF_DIRECTORY, Requests, Shared};
 use crate::clock;
@@ -47,7 +48,7 @@ pub struct BackupSchedule {
     pub directory: PathBuf,
     /// Time between two backups; at least a minute.
     pub every: Duration,
-    /// Number of backups that are kept; at least 1.
+    /// Number of periods whose backups are kept; at least 1.
     pub keep: usize,
 }
 
@@ -137,8 +138,14 @@ async fn make_if_due(
     checked.newest = Some(Duration::from_millis(made.time_unix_ms));
     log_made(&path, made.last);
 
-    let surplus = (existing.len() + 1).saturating_sub(schedule.keep);
-    let deleted = existing.iter().take(surplus).try_for_each(|(old, _)| {
+    let newest_first =
+        [(path.clone(), SystemTime::now())].into_iter().chain(existing.into_iter().rev());
+    let period_of = |(_, made): &(PathBuf, SystemTime)| {
+        let since_1970 = made.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        (since_1970.as_millis() / schedule.every.as_millis()) as u64
+    };
+    let surplus = beyond_periods(newest_first, period_of, schedule.keep);
+    let deleted = surplus.iter().rev().try_for_each(|(old, _)| {
         fs::remove_file(old).map_err(|error| format!("{}: {error}", old.display()))
     });
     let task = OF_DIRECTORY.retention;

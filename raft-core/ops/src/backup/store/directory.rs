@@ -33,8 +33,24 @@ fn files_below(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
 
 /// Returns the backups in the directory of a file, as far as that can be read. Blocks.
 pub(crate) fn backups_beside(file: &Path) -> Vec<PathBuf> {
-    let entries = file.with_file_name(".").read_dir().into_iter().flatten().flatten();
-    entries.map(|it| file.with_file_name(it.file_name())).filter(|it| is_backup(it)).collect()
+    backups_within(file.parent().unwrap_or(file))
+}
+
+/// Works like [`backups_beside`] for a directory. An empty path is the working directory.
+pub(crate) fn backups_within(directory: &Path) -> Vec<PathBuf> {
+    children(directory).filter(|it| is_backup(it)).collect()
+}
+
+/// Returns the other directories in the parent of a directory, which may be missing. Blocks.
+pub(crate) fn neighbours(directory: &Path) -> Vec<PathBuf> {
+    let directory = directory.canonicalize().unwrap_or_else(|_| directory.into());
+    let all = directory.parent().into_iter().flat_map(children);
+    all.filter(|it| it.is_dir() && it.file_name() != directory.file_name()).collect()
+}
+
+fn children(directory: &Path) -> impl Iterator<Item = PathBuf> {
+    let entries = directory.join(".").read_dir().into_iter().flatten().flatten();
+    entries.map(|it| directory.join(it.file_name()))
 }
 
 pub(crate) fn is_backup(path: &Path) -> bool {

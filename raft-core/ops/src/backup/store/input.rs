@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
+use raft_core::internal::check_plain_name;
 use raft_core::offline::error::OfflineError;
 use rustix::fs::{Access, access};
 use tempfile::{NamedTempFile, TempPath};
@@ -179,6 +180,9 @@ impl Input {
 
     /// Creates a file, unless the backup is damaged. An encrypted one stays so without `identity`.
     pub async fn save(self, identity: Option<Identity>, file: PathBuf) -> Result<()> {
+        if !self.is_bundle && (!self.is_encrypted || identity.is_some()) {
+            check_plain_name(&file)?;
+        }
         let output = Output { file, recipients: Recipients::default() };
         spawn_blocking(move || output.write(|to| self.copy(identity, to))).await?
     }

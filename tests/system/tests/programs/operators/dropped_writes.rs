@@ -1,6 +1,7 @@
-//! Neither a restore nor a recovery drops archived writes unasked.
+//! Nothing drops writes or backups unasked: no restore, recovery, stop or extra backup.
 
-use std::fs;
+use std::fs::{self, File};
+use std::time::{Duration, SystemTime};
 
 use telegraph_test_support::free_port;
 
@@ -82,7 +83,9 @@ fn a_copy_of_a_backup_is_compared_with_the_log_that_the_settings_name() {
         restores(site, &format!("restore last.backup {flags}"), 2);
 
         // Only a node that archives its log insists on a location that cannot be read.
-        let unreadable = flags.replace("--backup-dir b", "--backup-dir key");
+        fs::create_dir(site.path("apart")).unwrap();
+        copy(site, "key", "apart/key");
+        let unreadable = flags.replace("--backup-dir b", "--backup-dir apart/key");
         restores(site, &format!("restore copy {unreadable}"), 1);
         let restore = format!("restore copy {unreadable} --backup-log-every 1s");
         restores(site, offers(&site.ends(&restore, 1, "may go beyond"))[0], 1);
@@ -95,7 +98,7 @@ fn a_copy_of_a_backup_is_compared_with_the_log_that_the_settings_name() {
             assert!(
                 !site.ends("volume compare last.backup --backup-dir all", 0, "").contains("all/")
             );
-            let compare = "volume compare last.backup --backup-dir key --backup-log-every 1s";
+            let compare = "volume compare last.backup --backup-dir apart/key --backup-log-every 1s";
             assert!(site.ends(compare, 0, "was not read").contains("\nT"));
         }
     });
@@ -157,4 +160,69 @@ fn a_recovery_is_refused_while_the_bucket_has_later_writes_or_cannot_be_read() {
         site.ends(&recover, 1, "may have later writes");
         site.ends(&format!("{recover} --ignore-backups"), 0, "Created");
     }
+}
+
+#[test]
+fn a_restore_and_a_recovery_look_at_the_directories_of_the_other_nodes() {
+    for plan in ["", "--backup-log-every 1s"] {
+        let site = &Site::new(Kind::Host);
+        let flags = |folder| format!("{} --backup-dir all/{folder} {plan}", site.alone(0, 1));
+
+        // The first directory stands for a node that has been away since its last backup.
+        for name in ["alice", "bob"] {
+            let mut node = site.serve(0, &flags(name));
+            site.write("https", name);
+            site.comes_to("backup --scheduled", 0, "Wrote");
+            node.terminate();
+            copy(site, "n0", &format!("with-{name}"));
+        }
+        fs::remove_dir_all(site.path("n0")).unwrap();
+
+        for settings in [flags("alice"), site.alone(0, 1)] {
+            let refusal = site.ends(&format!("restore all/alice {settings}"), 1, "all/bob");
+            let [keep, go_back] = offers(&refusal)[..] else { panic!("{refusal}") };
+            restores(site, keep, 2);
+            restores(site, go_back, 1);
+        }
+        restores(site, &format!("restore all/bob {}", flags("alice")), 2);
+
+        copy(site, "with-alice", "n0");
+        site.ends(&format!("recover {} --accept-loss", flags("alice")), 1, "all/bob");
+    }
+}
+
+#[test]
+fn a_clean_stop_archives_the_last_writes() {
+    with_both(|site| {
+        let flags = site.alone(0, 1);
+        let mut node = site.serve(0, &format!("{flags} --backup-dir b --backup-log-every 24h"));
+        site.write("https", "alice");
+        site.comes_to("backup --scheduled", 0, "Wrote");
+        site.write("https", "bob");
+        assert!(node.terminate().success());
+        site.lose(0, node);
+        restores(site, &format!("restore b {flags}"), 2);
+    });
+}
+
+#[test]
+fn extra_backups_displace_none_of_the_earlier_periods() {
+    const PERIOD: Duration = Duration::from_hours(360 * 24);
+    let site = &Site::new(Kind::Host);
+    let plan = "--backup-dir b --backup-every 360d --backup-keep 2";
+    let _node = site.serve(0, &format!("{} {plan}", site.alone(0, 1)));
+    site.write("https", "alice");
+    site.ends("backup --scheduled", 0, "");
+    site.ends("backup model.backup", 0, "");
+
+    let [expired, kept] = [2, 1].map(|periods| {
+        let file = site.path(&format!("b/seats-201{}0101T000000Z.backup", 2 - periods));
+        fs::copy(site.path("model.backup"), &file).unwrap();
+        File::open(&file).unwrap().set_modified(SystemTime::now() - PERIOD * periods).unwrap();
+        file
+    });
+    for _ in 0..2 {
+        site.ends("backup --scheduled", 0, "");
+    }
+    assert!(kept.exists() && !expired.exists());
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use telegraph_test_support::files_below;
+use telegraph_test_support::{built, clean_command, files_below, shown};
 
 use crate::operators::aged_bucket::Bucket;
 use crate::operators::offsite::PUBLIC;
@@ -22,7 +22,7 @@ fn plain_files(site: &Site) -> usize {
 }
 
 #[test]
-fn a_backup_by_hand_has_the_keys_of_the_running_node() {
+fn a_backup_by_hand_has_the_keys_of_the_node_also_once_it_has_stopped() {
     with_both(|site| {
         let node = site.serve(0, &format!("{} --backup-recipients {PUBLIC}", site.alone(0, 1)));
         site.comes_to("health", 0, "");
@@ -32,13 +32,54 @@ fn a_backup_by_hand_has_the_keys_of_the_running_node() {
         assert!(site.command("backup -").output().unwrap().stdout.starts_with(b"age-encryption"));
         site.ends("backup chosen.backup --backup-recipients none", 0, "Wrote");
         assert!(!is_encrypted(site, "chosen.backup"));
+        site.write("https", "alice");
         fs::write(site.path("own.toml"), "backup-recipients = 'none'").unwrap();
         site.ends("backup overridden.backup --config own.toml", 0, "It is encrypted");
         drop(node);
 
+        fs::create_dir(site.path("out")).unwrap();
+        let last = site.objects("backup out/last.backup").remove(0)["last"].take();
+        let before = format!("--before T{}-I{}", last["term"], last["index"]);
+        for (file, flags) in [("a", ""), ("b", "--config own.toml"), ("c", before.as_str())] {
+            site.ends(&format!("backup out/{file}.backup {flags}"), 0, "It is encrypted");
+            assert!(is_encrypted(site, &format!("out/{file}.backup")));
+        }
+        assert!(site.command("backup -").output().unwrap().stdout.starts_with(b"age-encryption"));
+
+        let mut tool = clean_command(built("raft-core"));
+        tool.arg("backup").args([site.path("n0"), site.path("out/tool.backup")]);
+        assert!(shown(&tool.output().unwrap()).contains("this node encrypts its backups"));
+        assert!(tool.arg("--plain").output().unwrap().status.success());
+
+        // The keys last until a start without them.
+        let node = site.serve(0, &site.alone(0, 1));
+        site.comes_to("health", 0, "");
+        drop(node);
         site.ends("backup stopped.backup", 1, "beside encrypted ones");
         assert!(!site.path("stopped.backup").exists());
         site.ends("backup stopped.backup --backup-recipients none", 0, "Wrote");
+    });
+}
+
+#[test]
+fn no_plain_file_gets_a_name_that_ends_in_age() {
+    with_both(|site| {
+        let refuses = |line: &str| {
+            site.ends(line, 1, "would not be encrypted");
+            assert!(!site.path("a.backup.age").exists(), "{line}");
+        };
+        let node = site.serve(0, &site.alone(0, 1));
+        site.write("https", "alice");
+        site.ends("backup plain.backup", 0, "");
+        for flags in ["", "--snapshot", "--with-log", "--backup-recipients none"] {
+            refuses(&format!("backup a.backup.age {flags}"));
+        }
+
+        drop(node);
+        refuses("backup a.backup.age");
+        if site.kind == Kind::Manager {
+            refuses("volume fetch plain.backup a.backup.age");
+        }
     });
 }
 

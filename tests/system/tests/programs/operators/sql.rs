@@ -121,7 +121,7 @@ fn the_log_shows_the_statements_of_callers_with_their_parameters_and_no_seed() {
     }
 
     let log = site.lines(&["log"]);
-    let [migration, paid, overdrawn] = &log[..] else { panic!("{log:?}") };
+    let [migration, _, paid, overdrawn] = &log[..] else { panic!("{log:?}") };
     let tables = migration["command"]["sql"].as_str().unwrap();
     assert!(tables.starts_with("CREATE TABLE"));
     assert_eq!(migration["command"], json!({"migration": 1, "sql": tables}));
@@ -147,18 +147,80 @@ fn a_backup_passes_its_trial_and_an_export_can_be_imported() {
     site.ends(&["backup", "first.backup"], 0);
     assert!(site.ends(&["backups", "first.backup", "--try-restore"], 0).contains("restores"));
 
-    assert!(site.ends(&["export", "ledger.db", "plain.db"], 0).contains("number 1"));
+    let said =
+        shown(&site.command(&["cluster", "export", "ledger.db", "plain.db"]).output().unwrap());
+    assert!(said.contains("the state up to T") && said.contains("number 2"), "{said}");
+    assert!(!said.contains("warning"), "{said}");
+    site.fails(&["export", "ledger.db", "plain.db.age"], 1, "would not be encrypted");
     site.fails(&["export", "ledger.db", "plain.db"], 1, "exists");
 
     let other = Site::new();
     let plain = site.directory.path().join("plain.db");
     let plain = plain.to_str().unwrap();
     other.fails(&["import", plain, "plain.backup"], 2, "--migrations");
-    other.fails(&["import", plain, "plain.backup", "--migrations", "2"], 1, "has only 1");
-    other.ends(&["import", plain, "plain.backup", "--migrations", "1"], 0);
+    other.fails(&["import", plain, "plain.backup", "--migrations", "3"], 1, "has only 2");
+    other.fails(&["import", plain, "a.age", "--migrations", "2"], 1, "would not be encrypted");
+    other.ends(&["import", plain, "plain.backup", "--migrations", "2"], 0);
     other.ends(&["restore", "plain.backup", "--dev"], 0);
     let _restored = other.start();
+
+    // No key knows this reference.
+    assert_eq!(other.post("1", 5), 409);
     assert_eq!(other.lines(&["query", POSTINGS]), [json!({"account": "ada", "amount": 5})]);
+}
+
+#[test]
+fn an_operators_write_is_applied_once_for_its_key() {
+    let site = Site::new();
+    let _node = site.start();
+    assert_eq!(site.post("gift", 5), 200);
+
+    let double = "UPDATE postings SET amount = amount * 2 RETURNING amount";
+    for _ in 0..2 {
+        let effect = site.lines(&["execute", double, "--key", "gift"]);
+        assert_eq!(effect, [json!({"changed": 1, "rows": [[10]]})]);
+    }
+    site.fails(&["execute", "DELETE FROM postings", "--key", "gift"], 1, "a different request");
+    assert_eq!(site.lines(&["query", POSTINGS]), [json!({"account": "ada", "amount": 10})]);
+}
+
+#[test]
+fn a_database_that_is_newer_than_a_restored_backup_is_kept_and_can_be_imported() {
+    let site = Site::new();
+    let mut node = site.start();
+    assert_eq!(site.post("a", 5), 200);
+    let older = site.lines(&["backup", "older.backup", "--json"]).remove(0)["last"].take();
+    assert_eq!(site.post("b", 7), 200);
+    assert!(node.terminate().success());
+
+    let export = site.command(&["cluster", "export", "ledger.db", "plain.db"]).output().unwrap();
+    assert!(shown(&export).contains("may lack writes"), "{}", shown(&export));
+
+    let restore = |words: &[&str]| {
+        std::fs::remove_dir_all(site.directory.path().join("node")).unwrap();
+        let output = site.command(&["cluster", "restore", "--dev"]).args(words).output().unwrap();
+        assert!(output.status.success(), "{}", shown(&output));
+        String::from_utf8(output.stderr).unwrap()
+    };
+    let count_after_start = || {
+        let mut node = site.start();
+        let postings = site.lines(&["query", POSTINGS]);
+        assert!(node.terminate().success());
+        postings.len()
+    };
+
+    restore(&["older.backup"]);
+    let serve = ["serve", "--dev", "--db", "ledger.db", "--http", "127.0.0.1:0"];
+    let refusal = site.command(&serve).output().unwrap();
+    assert_eq!(refusal.status.code(), Some(2), "{}", shown(&refusal));
+    assert!(shown(&refusal).contains("`import` the newest store"), "{}", shown(&refusal));
+
+    site.ends(&["import", "ledger.db", "own.backup", "--migrations", "2"], 0);
+    assert_eq!(restore(&["own.backup"]), "");
+    assert_eq!(count_after_start(), 2);
+
+    restore(&["older.backup", "--until", &format!("T{}-I{}", older["term"], older["index"])]);
+    assert_eq!(count_after_start(), 1);
 }
 
 #[test]
