@@ -21,6 +21,7 @@ FEATURES = {
     "raft-core": ["json", "testing"],
     "raft-core-host": ["encryption", "s3", "tables", "testing"],
     "raft-core-redb": ["testing"],
+    "raft-core-sqlite": ["encryption", "operator", "s3"],
 }
 
 # The tutorial is built step by step instead, by test-outside.sh.
