@@ -101,6 +101,15 @@ def manifest(release: Path, pages: Path) -> str:
     return "\n".join(lines) + "\n" + profile[1] + profile[2]
 
 
+def as_compiled_block(block: re.Match[str]) -> str:
+    """A block without a `main` is the body of an asynchronous function."""
+    code = block[1]
+    if "fn main(" not in code:
+        head = "async fn body() -> Result<(), Box<dyn std::error::Error>>"
+        code = f"{head} {{\n{code}Ok(())\n}}\n"
+    return f"```rust,no_run\n{code}```"
+
+
 def library(pages: Path) -> str:
     """Makes each block of Rust a documentation test."""
     items = []
@@ -109,7 +118,7 @@ def library(pages: Path) -> str:
         text = page.read_text("utf-8")
         # The program on the front pages needs arguments, so it is run as the example `readme`.
         if page.parent == pages:
-            text = text.replace("```rust\n", "```rust,no_run\n")
+            text = re.sub(r"```rust\n(.*?)```", as_compiled_block, text, flags=re.DOTALL)
         items.append(f"#[doc = {json.dumps(text, ensure_ascii=False)}]\npub mod {name} {{}}\n")
     # A page shows these without their `main`.
     for recipe in sorted(pages.glob("**/tests/recipes/*.rs")):
