@@ -35,6 +35,9 @@ NO_PATHS = re.compile(
     r"|Handle::current|(clap|i64|rustls|schemars|serde_json|tokio|url|uuid)::"
 )
 
+# Rustdoc finds neither a method behind `Deref`, nor an item two modules deep.
+BEYOND_RUSTDOC = {"TypedNode::node", "KeyChoice::Keep"}
+
 # "The --discovery options" are a family of flags.
 FLAG = re.compile(r"(?<![\w-])--(?!discovery options)[a-z][a-z0-9-]+")
 VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
@@ -99,7 +102,7 @@ def lost_from_sources(text: str, release: Path, programs: Path) -> list[str]:
         names.add(next((it for it in endings if it in old), metric))
 
     # Hosts and managers derive their variables from their flags, and their help shows them.
-    derived = offered(programs / "telegraph-manager")
+    derived = {name.split()[-1] for name in offered(programs / "telegraph-manager")}
     named = {it for it in names & old if not it.startswith("SEATS_") and it not in derived}
     print(f"sources: {len(named)} metrics, flags and variables")
     return list(named - words_of_product(Path.cwd()))
@@ -150,7 +153,7 @@ def lost_from_crates(text: str, built: Path) -> list[str]:
     if not unresolved:
         sys.exit("rustdoc has not reported the links that cannot exist")
     print(f"crates: {len(paths)} paths")
-    return list(paths - {path for path, link in links if link not in unresolved})
+    return list(paths - BEYOND_RUSTDOC - {path for path, link in links if link not in unresolved})
 
 
 def main() -> None:
