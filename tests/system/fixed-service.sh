@@ -44,6 +44,8 @@ continues() {
 
 start "$old"
 write
+# The release takes a changed `apply` only if no start replays the earlier commands.
+"$old" backup before-the-change --snapshot
 stop TERM
 export NEMESIS_CHANGED_APPLY=1
 start "$old"
