@@ -92,11 +92,13 @@ fn begin_level_and_check_refusals(root: &Path) {
     }
 }
 
-/// The release must answer no read, and say why.
+/// The release must answer no read. If it meets the level only after its start, its node halts, and
+/// only the log output has the cause.
 fn check_refusal(root: &Path) {
     let output = attempt(root, Old, BUILD, &["dump"]);
     let refusal = shown(&output);
-    assert!(!output.status.success() && refusal.contains("with a newer program"), "{refusal}");
+    let is_refused = ["with a newer program", "was halted"].iter().any(|it| refusal.contains(it));
+    assert!(!output.status.success() && is_refused, "{refusal}");
 }
 
 /// The present code must take a write, and have all rows.
