@@ -83,6 +83,7 @@ pub(crate) fn command(sequence: u64) -> proto::Command {
         session: Some(session),
         payload,
         decodable: None,
+        engine_entry: None,
     }
 }
 
