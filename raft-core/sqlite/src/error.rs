@@ -212,3 +212,28 @@ pub(crate) fn deterministic_code(error: &rusqlite::Error) -> Option<i32> {
 pub(crate) fn failure(code: i32, text: impl ToString) -> rusqlite::Error {
     rusqlite::Error::SqliteFailure(ffi::Error::new(code), Some(text.to_string()))
 }
+
+#[cfg(test)]
+mod tests {
+    use raft_core::error::StopReason;
+
+    use super::*;
+
+    #[test]
+    fn only_a_write_without_effect_counts_as_unavailable() {
+        let stopped = |proposed| ProposeError::Stopped { reason: StopReason::Halted, proposed };
+        for (failure, may_have_happened) in [
+            (ProposeError::Timeout { detail: "the leader was lost".into() }, true),
+            (ProposeError::SessionExpired { proposed: true }, true),
+            (ProposeError::ReplyForgotten, true),
+            (stopped(true), true),
+            (stopped(false), false),
+            (ProposeError::NoLeader { detail: "nobody answers".into() }, false),
+            (ProposeError::Overloaded, false),
+        ] {
+            let error = Error::Command(failure.into());
+            assert_eq!(error.may_have_happened(), may_have_happened, "{error}");
+            assert_eq!(error.is_unavailable(), !may_have_happened, "{error}");
+        }
+    }
+}
