@@ -74,6 +74,7 @@ use crate::node::environment::Environment;
 use crate::node::running::Running;
 use crate::node::shutdown::StopRequest;
 use crate::runtime::tasks;
+use crate::state_machine::MachineError;
 use crate::state_machine::OnDiskStateMachine;
 use crate::telemetry::event::Event;
 use crate::telemetry::metrics::labels::PeerLabels;
@@ -345,7 +346,12 @@ impl Node {
     }
 
     fn reason(&self) -> StopReason {
-        self.running.ended.borrow().clone().unwrap_or(StopReason::Halted)
+        // The callers of a failed machine are answered before the node has ended.
+        let failure = || {
+            let cause = self.running.observer.fatal_error.cause();
+            cause.filter(|it| it.is::<MachineError>()).map(StopReason::Failed)
+        };
+        self.running.ended.borrow().clone().or_else(failure).unwrap_or(StopReason::Halted)
     }
 }
 

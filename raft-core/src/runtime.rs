@@ -16,5 +16,6 @@ pub(crate) mod fatal_error;
 pub(crate) mod ownership;
 pub(crate) mod planted;
 pub(crate) mod random;
+pub(crate) mod running_commands;
 pub(crate) mod task_errors;
 pub(crate) mod tasks;

@@ -12,6 +12,7 @@ use raft_core_wire::position::Position;
 use raft_core_wire::schema::{QueryTypes, SchemaChange, Subject, Types};
 
 use crate::runtime::applying::{ApplyPanic, applying_one};
+use crate::runtime::running_commands::Commands;
 use crate::runtime::task_errors::TaskErrors;
 use crate::types::obstacle::Obstacle;
 pub use crate::types::store_disk::StoreDisk;
@@ -374,12 +375,17 @@ pub(crate) struct UnreadableImage {
 }
 
 /// Error that prevents a state machine from continuing.
-pub struct MachineError(Box<dyn Error + Send + Sync>);
+pub struct MachineError(Box<dyn Error + Send + Sync>, Option<Box<Commands>>);
 
 impl MachineError {
     /// Wraps the cause of the error.
     pub fn new(source: impl Into<Box<dyn Error + Send + Sync>>) -> MachineError {
-        MachineError(source.into())
+        MachineError(source.into(), None)
+    }
+
+    /// Names the commands on which `apply` has failed.
+    pub(crate) fn on(self, commands: Option<Commands>) -> MachineError {
+        MachineError(self.0, commands.map(Box::new))
     }
 
     /// Returns the cause if it is a panic in `apply`.
@@ -391,7 +397,8 @@ impl MachineError {
     /// Returns an error with the same text and the same panic.
     pub(crate) fn duplicate(&self) -> MachineError {
         let panic = self.apply_panic().cloned();
-        panic.map_or_else(|| MachineError::new(self.0.to_string()), MachineError::new)
+        let copy = panic.map_or_else(|| MachineError::new(self.0.to_string()), MachineError::new);
+        copy.on(self.1.as_deref().copied())
     }
 
     /// Returns the cause if it is an unreadable image.
@@ -408,7 +415,9 @@ impl fmt::Debug for MachineError {
 
 impl fmt::Display for MachineError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the state machine failed: {}", self.0)
+        write!(f, "the state machine failed: {}", self.0)?;
+        let Some(commands) = &self.1 else { return Ok(()) };
+        write!(f, " (on {commands}; see \"A command stops all nodes\" in the runbook)")
     }
 }
 

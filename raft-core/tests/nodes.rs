@@ -81,6 +81,7 @@ mod chaos {
     mod distance;
     mod due_snapshots;
     mod failover;
+    mod faulty_commands;
     mod feed;
     mod hanging;
     mod lagging;
@@ -92,6 +93,7 @@ mod chaos {
     mod preference;
     mod readiness;
     mod rounds;
+    mod snapshot_room;
     mod stopping;
 }
 

@@ -7,6 +7,7 @@
 //!   and fails on demand, as determined by a seed.
 //! - [`read`], [`replace`] and their like handle small files as a whole, [`FileReader`] and
 //!   [`FileWriter`] large ones from the beginning to the end.
+//! - [`Floor`] keeps a file from taking the last of the free space.
 //! - [`Replacement`] replaces a file of any size, and keeps its owner, group, mode and links.
 //! - [`text`] reads settings, passwords and certificates as editors save them.
 //! - [`FileLock`] is an exclusive lock on a file.
@@ -33,6 +34,7 @@
 mod attributes;
 pub mod descriptors;
 mod file_lock;
+mod floor;
 mod private;
 mod read_only;
 mod real;
@@ -46,6 +48,7 @@ mod traits;
 mod whole;
 
 pub use file_lock::FileLock;
+pub use floor::Floor;
 pub use read_only::ReadOnlyDisk;
 pub use real::RealDisk;
 pub use replacement::Replacement;

@@ -15,11 +15,17 @@ use crate::state_machine::MachineError;
 use crate::storage::replies::ReplyStore;
 use crate::storage::replies::earlier::EarlierReplies;
 use crate::storage::snapshot::file::OpenSnapshot;
+use crate::storage::snapshot::forecast::Forecast;
 use crate::storage::snapshot::offer::SnapshotOffers;
 
 impl Engine {
     pub(crate) fn offers(&self) -> &SnapshotOffers {
         &self.offers
+    }
+
+    /// Returns the estimate of the next snapshot's size.
+    pub(crate) fn forecast(&self) -> &Forecast {
+        &self.images.snapshots.forecast
     }
 
     /// Requests a snapshot. Returns false if consensus has stopped.

@@ -5,17 +5,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raft_core_base::disk::Floor;
 use raft_core_wire::position::Position;
 
 use crate::error::{OperatorError, ReadError};
 use crate::node::running::Running;
-use crate::node::{Node, NodeInternals};
+use crate::node::{Node, NodeInternals, disk_at_start};
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::tasks::blocking;
-use crate::storage::disk_space::WaterMarks;
 use crate::storage::live_backup::{
     BackupSource, PendingBackup, bytes_after, end_of_range, is_unused,
 };
+use crate::storage::log_room::NodeDisks;
 use crate::storage::offline::backup::{BackupSummary, backup_snapshot, read_head};
 use crate::storage::offline::error::{BackupError, OfflineError};
 use crate::storage::snapshot::file::OpenSnapshot;
@@ -61,11 +62,15 @@ impl Node {
             return Ok(None);
         }
 
+        if engine.offers().is_delayed() {
+            return Err("a fresh image does not fit on the disk".into());
+        }
+
         // The image must not make the disk low, and leaves room for a snapshot or the backup's
         // file.
         let files = files.clone();
         let space = blocking(move || files.disk().space(files.directory())).await;
-        let marks = WaterMarks::new(config.low_disk_bytes, config.low_disk_percent);
+        let marks = disk_at_start::marks(config);
         let room = space.map_or(u64::MAX, |space| {
             space.free_bytes.saturating_sub(marks.low_bytes(space.total_bytes)) / 2
         });
@@ -115,10 +120,18 @@ impl Node {
         Ok(opened.map_err(|_| OperatorError::Stopped(self.reason()))??)
     }
 
+    fn disks(&self) -> NodeDisks {
+        let Running { machine, config, files, .. } = &*self.running;
+        let mut directories = vec![files.directory().to_owned()];
+        directories.extend(machine.disk.iter().map(|store| store.directory().to_owned()));
+        NodeDisks { marks: disk_at_start::marks(config), directories }
+    }
+
     async fn backup_source(&self, confirmed: Result<Position, ReadError>) -> BackupSource {
         BackupSource {
             replies: self.running.engine.replies_for_backup().await,
             files: self.running.files.clone(),
+            disks: self.disks(),
             identity: self.running.members.registry.identity(),
             log: Arc::clone(&self.running.log),
             offers: self.running.engine.offers().clone(),
@@ -154,13 +167,21 @@ impl Node {
         let (files, identity) =
             (self.running.files.clone(), self.running.members.registry.identity());
         let (term, to) = (self.status().term, to.into());
-        let copying = move || backup_snapshot(&files, identity, term, &to, &mut |_, _| {});
+        let disks = self.disks();
+        let copying = move || backup_snapshot(&files, &disks, identity, term, &to, &mut |_, _| {});
         let copied = spawn_blocking(copying).await;
         Ok(copied.map_err(|_| OperatorError::Stopped(self.reason()))??)
     }
 }
 
 impl NodeInternals<'_> {
+    /// Returns the free space that a backup at this path must leave to the node.
+    pub async fn backup_floor(self, to: &Path) -> Floor {
+        let disks = self.disks();
+        let to = to.to_owned();
+        blocking(move || disks.backup_floor(&to)).await
+    }
+
     /// Returns the size of the applied entries after a position, or `None` if the log cannot
     /// continue from there. Blocks.
     #[must_use]

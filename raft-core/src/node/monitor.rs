@@ -16,6 +16,7 @@ mod reachability;
 mod reconcile;
 mod relief;
 mod replies;
+mod snapshot_room;
 mod stalled_disk;
 mod status;
 

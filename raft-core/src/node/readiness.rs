@@ -90,6 +90,10 @@ fn applied(node: &Node, status: &Status, standing: Standing, has_leader: bool) -
         detail += ", catching up";
     } else if standing.hangs {
         detail += ", and the state machine hangs";
+        if let Some(commands) = node.running.observer.running_commands.get() {
+            detail += &format!(" on {commands}");
+        }
+        detail += " (see \"The state machine hangs\" in the runbook)";
     }
 
     let is_met = status.applied.index > 0 && !lags && !standing.hangs && !is_fenced;

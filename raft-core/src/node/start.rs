@@ -90,7 +90,9 @@ pub(crate) async fn start(
     machine.internal().report_to(starting.storage.observer.task_errors.clone());
     let query_types = machine.query_types();
     let owner = Arc::clone(&members.registry);
-    let (machine, wake_ups) = Attached::new(machine, move || owner.identity().lineage_id());
+    let lineage = move || owner.identity().lineage_id();
+    let running = Arc::clone(&starting.storage.observer.running_commands);
+    let (machine, wake_ups) = Attached::new(machine, lineage, running);
     let machine = starting.start_machine(machine)?;
 
     let engine = match starting.start_engine(&machine, &members).await {

@@ -52,8 +52,11 @@ impl Node {
             let _ = self.running.stop_requests.try_send(StopRequest::Halt);
             self.running.log.abandon();
             self.running.end_of_tasks.cancel();
-            let why =
+            let mut why =
                 format!("the node did not stop within {limit:?}: its disk or state machine hangs");
+            if let Some(commands) = self.running.observer.running_commands.get() {
+                why += &format!(" on {commands} (see \"The state machine hangs\" in the runbook)");
+            }
             Err(StopReason::Failed(Arc::new(io::Error::new(io::ErrorKind::TimedOut, why))))
         })
     }

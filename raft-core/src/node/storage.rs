@@ -108,6 +108,7 @@ impl NodeStorage {
         let snapshots = SnapshotDir::open(Arc::clone(&environment.disk), &path)
             .map_err(|source| StartError::Io { path, source })?;
         let mut snapshots = snapshots.with_random(Arc::clone(&environment.random));
+        snapshots.marks = disk_at_start::marks(config);
         if let Some(types) = &types {
             snapshots.schema = with_binding_names(types.own.of_snapshots()).to_string().into();
         }

@@ -1,14 +1,15 @@
-//! Knows which command a thread is applying, so that a panic can be reported with its position.
+//! Knows which command a thread is applying, so that a panic, an error or a hang has a position.
 
 use std::any::Any;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::io::Write as _;
 use std::panic::{self, AssertUnwindSafe, catch_unwind};
-use std::sync::Once;
+use std::sync::{Arc, Once};
 
 use raft_core_wire::position::Position;
 
+use crate::runtime::running_commands::{Commands, RunningCommands};
 use crate::runtime::tasks::panic_text;
 
 /// What an operator must know first after any panic of a state machine.
@@ -17,6 +18,10 @@ pub(crate) const INTACT: &str = "The stored data is intact, so keep the data dir
 thread_local! {
     /// First and last of the commands, one of which is being applied.
     static APPLYING: Cell<Option<[Position; 2]>> = const { Cell::new(None) };
+    /// The command that was applied last, if it has failed.
+    static FAILED: Cell<Option<Position>> = const { Cell::new(None) };
+    /// Where the running batch is shown to other threads.
+    static SHOWN: RefCell<Option<Arc<RunningCommands>>> = const { RefCell::new(None) };
 }
 
 /// A panic of a state machine while it applied a command. Nothing is damaged; the
@@ -43,10 +48,7 @@ impl ApplyPanic {
 impl fmt::Display for ApplyPanic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ApplyPanic { position, last_position, message } = self;
-        match position == last_position {
-            true => write!(f, "`apply` panicked on the command at {position}")?,
-            false => write!(f, "`apply` panicked on a command from {position} to {last_position}")?,
-        }
+        write!(f, "`apply` panicked on {}", Commands([*position, *last_position]))?;
         write!(
             f,
             ": {message}. {INTACT}. Start a corrected build on it, or restore a backup that ends \
@@ -56,16 +58,41 @@ impl fmt::Display for ApplyPanic {
 }
 
 /// Runs `apply` for the commands at these positions. A panic leaves them noted for [`catching`].
-pub(crate) fn applying<T>(positions: Option<[Position; 2]>, apply: impl FnOnce() -> T) -> T {
+fn applying<T>(positions: Option<[Position; 2]>, apply: impl FnOnce() -> T) -> T {
     let outer = APPLYING.replace(positions);
     let result = apply();
     APPLYING.set(outer);
     result
 }
 
+/// Runs `apply` for a batch, and shows it in `running`. An error comes with the commands at fault.
+pub(crate) fn applying_batch<T, E>(
+    running: &Arc<RunningCommands>,
+    batch: Option<Commands>,
+    apply: impl FnOnce() -> Result<T, E>,
+) -> Result<T, (E, Option<Commands>)> {
+    FAILED.set(None);
+    running.set_batch(batch);
+    let outer = SHOWN.replace(Some(Arc::clone(running)));
+    let result = applying(batch.map(|it| it.0), apply);
+    SHOWN.set(outer);
+    running.set_batch(None);
+    result.map_err(|error| (error, FAILED.take().map(|at| Commands([at; 2])).or(batch)))
+}
+
 /// Narrows the batch that the engine has noted to one command. Outside a node it only runs `apply`.
 pub(crate) fn applying_one<T>(position: Position, apply: impl FnOnce() -> T) -> T {
-    applying(APPLYING.get().and(Some([position; 2])), apply)
+    let show = |at| SHOWN.with_borrow(|shown| shown.iter().for_each(|it| it.set_command(at)));
+    FAILED.set(None);
+    show(position);
+    let result = applying(APPLYING.get().and(Some([position; 2])), apply);
+    show(Position::default());
+    result
+}
+
+/// Notes that the error with which the batch ends is that of this command.
+pub(crate) fn note_failure(position: Position) {
+    FAILED.set(Some(position));
 }
 
 /// Runs work whose panic is no fault of a command.
@@ -79,6 +106,10 @@ pub(crate) fn catching<T>(
 ) -> Result<T, Box<dyn std::error::Error + Send + Sync>> {
     applying(None, || {
         catch_unwind(AssertUnwindSafe(job)).map_err(|panic| {
+            // The panic has skipped the end of its batch.
+            if let Some(running) = SHOWN.take() {
+                running.set_batch(None);
+            }
             let elsewhere = || format!("it panicked: {}. {INTACT}", panic_text(&*panic)).into();
             ApplyPanic::on_this_thread(&*panic).map_or_else(elsewhere, Into::into)
         })

@@ -23,8 +23,11 @@ use tokio::sync::Notify;
 /// Maximum size of the reserve, in bytes; enough for thousands of votes and pointers.
 const RESERVE_MAX_BYTES: u64 = 4 << 20;
 
-/// Minimum free disk space.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Free space that can be written between two measurements that follow each other.
+const SAME_DISK_BYTES: u64 = 1 << 20;
+
+/// Minimum free disk space. The default is none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct WaterMarks {
     bytes: u64,
     percent: u8,
@@ -167,6 +170,12 @@ impl LowDisk {
     pub(crate) async fn measured_low(&self) {
         self.measured_low.notified().await;
     }
+}
+
+/// Returns whether two measurements that follow each other are of one disk.
+pub(crate) fn is_same_disk(first: Space, second: Space) -> bool {
+    first.total_bytes == second.total_bytes
+        && first.free_bytes.abs_diff(second.free_bytes) <= SAME_DISK_BYTES
 }
 
 /// Returns whether a leader must reject commands: its own disk is low, or the voters with enough

@@ -17,6 +17,7 @@ use crate::error::ReadError;
 use crate::identity::Identity;
 use crate::identity::text_file::DataFiles;
 use crate::runtime::blocking::spawn_blocking;
+use crate::storage::log_room::NodeDisks;
 use crate::storage::offline::backup::{BackupSummary, summary_of, verify_backup};
 use crate::storage::offline::backup_file::writer::BackupWriter;
 use crate::storage::offline::backup_steps::{copy_entries, log_has_changed, new_head, write_aside};
@@ -36,6 +37,7 @@ pub struct PendingBackup {
     body: Box<dyn Read + Send>,
     log: Arc<dyn LogStore>,
     log_path: PathBuf,
+    disks: NodeDisks,
     estimated_bytes: u64,
     unconfirmed: Option<ReadError>,
     pub(crate) why_no_image: Option<String>,
@@ -49,6 +51,7 @@ pub struct PendingBackup {
 /// The parts of a running node that a backup needs.
 pub(crate) struct BackupSource {
     pub(crate) files: DataFiles,
+    pub(crate) disks: NodeDisks,
     pub(crate) identity: Identity,
     pub(crate) log: Arc<dyn LogStore>,
     pub(crate) offers: SnapshotOffers,
@@ -90,12 +93,18 @@ impl PendingBackup {
     /// Writes the backup to a new file, which is durable when this returns.
     ///
     /// # Errors
-    /// If the file exists, and as [`write_to`](PendingBackup::write_to). No file is created then.
+    /// If the file exists, if it would make a disk of the node low, and as
+    /// [`write_to`](PendingBackup::write_to). No file is created then.
     pub async fn save(self, to: impl Into<PathBuf>) -> Result<BackupSummary, OfflineError> {
         let to = to.into();
         let name = to.clone();
-        let saving =
-            spawn_blocking(move || write_aside(&to, |mut aside, _| self.write(&mut aside, &to)));
+        let saving = spawn_blocking(move || {
+            let floor = self.disks.backup_floor(&to);
+            write_aside(&to, |aside, _| {
+                floor.check(self.estimated_bytes).map_err(|error| OfflineError::io(&to, error))?;
+                self.write(&mut aside.above(floor), &to)
+            })
+        });
         saving.await.map_err(|error| OfflineError::io(&name, error.into()))?
     }
 
@@ -238,6 +247,7 @@ impl BackupSource {
             body: snapshot.map_or(Box::new(io::empty()), |it| it.body),
             log: self.log,
             log_path,
+            disks: self.disks,
             unconfirmed: self.confirmed.err(),
             why_no_image: None,
             replies,
@@ -291,6 +301,7 @@ impl BackupSource {
             body: Box::new(io::empty()),
             log: self.log,
             log_path,
+            disks: self.disks,
             estimated_bytes: bytes,
             unconfirmed: None,
             why_no_image: None,

@@ -34,6 +34,7 @@ use crate::identity::text_file::DataFiles;
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::task_errors::TaskErrors;
 use crate::storage::disk_space::LowDisk;
+use crate::storage::log_room::reply_floor;
 use crate::storage::replies::earlier::EarlierReplies;
 use crate::storage::replies::record::{Author, ReplyRecord};
 use crate::storage::replies::segments::{
@@ -43,6 +44,10 @@ use crate::storage::replies::segments::{
 /// Size of the buffered records from which they are written, in bytes. It spreads the change to a
 /// blocking thread over thousands of small commands.
 const BUFFER_BYTES: usize = 256 << 10;
+
+/// Size of the records that are written between two looks at the free space, in bytes. Tables write
+/// theirs with each batch, for which a look would be too costly.
+const LOOK_BYTES: u64 = 64 << 10;
 
 /// Stands for the data directory in the salt of a running node's backup. It is the same on all
 /// nodes, so that their pieces of the log can be joined.
@@ -90,6 +95,8 @@ pub(crate) struct ReplyStore {
     has_warned: AtomicBool,
     /// Size of the records that were added since it was last taken.
     added_bytes: AtomicU64,
+    /// Size of the records since the last look that has found room.
+    unseen_bytes: AtomicU64,
 }
 
 #[derive(Default)]
@@ -122,6 +129,7 @@ impl ReplyStore {
             segments,
             has_warned: AtomicBool::default(),
             added_bytes: AtomicU64::default(),
+            unseen_bytes: AtomicU64::default(),
         }))
     }
 
@@ -190,17 +198,29 @@ impl ReplyStore {
     /// Writes the buffer without a sync. Blocks.
     pub(crate) fn write(&self) {
         let has_new_file = self.change(|segments| {
-            let records = std::mem::take(&mut *lock(&self.buffer)).records;
+            let Buffer { records, bytes } = std::mem::take(&mut *lock(&self.buffer));
             if records.is_empty() {
                 return Ok(false);
             }
-            let appended = segments.append(records);
+            let appended = self.check_room(bytes as u64).and_then(|()| segments.append(records));
             self.parts.task_errors.record("replies", "keep replies on disk", &appended);
             appended
         });
         if has_new_file == Some(true) {
             self.trim();
         }
+    }
+
+    /// Fails if so many bytes of records would take the room of the log. Blocks.
+    fn check_room(&self, bytes: u64) -> io::Result<()> {
+        if self.unseen_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < LOOK_BYTES {
+            return Ok(());
+        }
+
+        let ReplyStoreParts { files, low_disk, .. } = &self.parts;
+        reply_floor(files.disk(), files.directory(), low_disk.mark_bytes()).check(bytes)?;
+        self.unseen_bytes.store(0, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Returns all replies that were added so far. Blocks.

@@ -23,6 +23,7 @@
 pub(crate) mod chunk;
 pub(crate) mod directory;
 pub(crate) mod file;
+pub(crate) mod forecast;
 pub(crate) mod offer;
 pub(crate) mod partial;
 pub(crate) mod throttled_writer;

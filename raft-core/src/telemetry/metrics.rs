@@ -181,6 +181,9 @@ metrics! {
     snapshot_unreadable: Gauge = Gauge::default();
         "snapshot_unreadable"
         "1 while snapshots are discarded because they cannot be read back; the log grows."
+    snapshot_lacking_bytes: Gauge = Gauge::default();
+        "snapshot_lacking_bytes"
+        "Estimate of the further free disk space that the next snapshot needs; 0 if it fits."
     state_clone: Histogram = Histogram::new(&LONG);
         "state_clone_seconds"
         "Time for which commands waited for a copy of a typed state during a snapshot."

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::runtime::fatal_error::FatalError;
+use crate::runtime::running_commands::RunningCommands;
 use crate::runtime::task_errors::TaskErrors;
 use crate::storage::disk_space::{LowDisk, WaterMarks};
 use crate::telemetry::event::Event;
@@ -41,6 +42,8 @@ pub(crate) struct Observer {
     pub(crate) blocked_timers: Arc<Blockage>,
     /// Fatal error that stops the node, once a part of it has failed.
     pub(crate) fatal_error: FatalError,
+    /// What the state machine is applying.
+    pub(crate) running_commands: Arc<RunningCommands>,
     leader_priority: Arc<AtomicU32>,
     condition: watch::Sender<Condition>,
 }
@@ -70,6 +73,7 @@ impl Default for Observer {
             discarded_snapshot: watch::Sender::new(None),
             blocked_timers: Arc::default(),
             fatal_error: FatalError::default(),
+            running_commands: Arc::default(),
             leader_priority: Arc::default(),
             condition: watch::Sender::default(),
         }

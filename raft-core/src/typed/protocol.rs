@@ -13,6 +13,7 @@ use raft_core_wire::typed_reply::{TypedReply, encode_with};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::runtime::applying::note_failure;
 use crate::state_machine::{Declaration, Entry, MachineError};
 use crate::typed::image;
 use crate::typed::state_machine::StateMachine;
@@ -99,13 +100,14 @@ impl Entry {
         &self,
         apply: impl FnOnce(P::Command) -> Result<P::Reply, E>,
     ) -> Result<Bytes, MachineError> {
-        self.applying(|| {
+        let applied = self.applying(|| {
             let reply = match self.decode(P::decode_command)? {
                 Ok(command) => TypedReply::Reply(apply(command).map_err(MachineError::new)?),
                 Err(_) => TypedReply::Undecodable,
             };
             Ok(reply.encode())
-        })
+        });
+        applied.inspect_err(|_| note_failure(self.position))
     }
 }
 

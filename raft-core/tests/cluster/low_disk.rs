@@ -232,3 +232,28 @@ async fn a_follower_that_runs_full_stops_and_comes_back_when_there_is_room() {
     commands.extend(cluster.propose_many(full, "back", 3).await);
     cluster.agree_on(&commands).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
+async fn a_backup_does_not_make_the_disk_of_its_node_low_and_may_fill_another() {
+    let (rooms, cluster) = cramped(marked).await;
+    let leader = cluster.leader().await;
+    for _ in 0..6 {
+        cluster.propose(leader, &"x".repeat(500_000)).await;
+    }
+    let node = cluster.node(leader);
+    node.take_snapshot().await.unwrap();
+    room(&rooms, leader).fill(MARK + 2 * MIB);
+
+    let file = cluster.data_dir(leader).join("own.backup");
+    let saved = node.begin_backup(TIMEOUT).await.unwrap().save(&file).await;
+    let copied = node.backup(&file).await;
+    for error in [format!("{saved:?}"), format!("{copied:?}")] {
+        assert!(error.contains("for its log"), "{error}");
+    }
+    assert!(!file.exists() && room(&rooms, leader).free_bytes() > MARK);
+
+    let other = tempfile::tempdir().unwrap();
+    let _small = Room::mount(other.path(), 4 * MIB);
+    node.begin_backup(TIMEOUT).await.unwrap().save(other.path().join("a.backup")).await.unwrap();
+}

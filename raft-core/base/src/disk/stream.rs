@@ -3,6 +3,7 @@
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 
+use crate::disk::floor::Floor;
 use crate::disk::traits::DiskFile;
 
 /// Reader with a position of its own.
@@ -33,13 +34,21 @@ impl Read for FileReader {
 pub struct FileWriter {
     file: Arc<dyn DiskFile>,
     position: u64,
+    floor: Floor,
 }
 
 impl FileWriter {
     /// Creates a writer that starts at byte `position`.
     #[must_use]
     pub fn new(file: Arc<dyn DiskFile>, position: u64) -> FileWriter {
-        FileWriter { file, position }
+        FileWriter { file, position, floor: Floor::default() }
+    }
+
+    /// Makes each write fail that would leave less free space than `floor`. That takes a look at
+    /// the disk, so buffer small writes.
+    #[must_use]
+    pub fn above(self, floor: Floor) -> FileWriter {
+        FileWriter { floor, ..self }
     }
 
     /// Returns the file.
@@ -51,6 +60,7 @@ impl FileWriter {
 
 impl Write for FileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.floor.check(bytes.len() as u64)?;
         self.file.write_at(bytes, self.position)?;
         self.position = self.position.saturating_add(bytes.len() as u64);
         Ok(bytes.len())

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use raft_core::Position;
+use raft_core::internal::preflight::backup_floor;
 use raft_core::offline::backup::{
     BackupSummary, Tail, backup, backup_before, backup_newest_snapshot, backup_to_stream,
 };
@@ -87,6 +88,7 @@ pub(crate) async fn back_up(
         let summary = match source {
             Source::Stream { chunks, estimated_bytes } => {
                 let mut from = Incoming::new(*chunks, estimated_bytes, pace);
+                let to = Output { floor: backup_floor(&data_dir, &to.file), ..to };
                 to.write(|bytes| copy_verified(&mut from, bytes, &to.file))?
             }
             Source::Snapshot { term } => {

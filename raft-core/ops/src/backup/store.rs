@@ -18,7 +18,7 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
-use raft_core_base::disk::{Disk as _, RealDisk};
+use raft_core_base::disk::{Disk as _, Floor, RealDisk};
 use tokio::task::spawn_blocking;
 
 use crate::backup::store::directory::is_attachment;
@@ -191,14 +191,29 @@ impl Store {
     pub(crate) async fn put<T: Send + 'static>(
         &self,
         name: &str,
-        #[cfg_attr(not(feature = "s3"), expect(unused_variables))] estimated_bytes: u64,
+        estimated_bytes: u64,
+        write: impl FnOnce(&mut dyn Write) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        self.put_above(Floor::default(), name, estimated_bytes, write).await
+    }
+
+    /// Works like [`Store::put`] for a file that must leave room in a directory.
+    pub(crate) async fn put_above<T: Send + 'static>(
+        &self,
+        floor: Floor,
+        name: &str,
+        estimated_bytes: u64,
         write: impl FnOnce(&mut dyn Write) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         match self {
             Store::Local(directory) => {
                 let file = directory.join(name);
                 RealDisk.create_dir(file.parent().unwrap_or(directory))?;
-                spawn_blocking(move || output::create(&file, write)).await?
+                spawn_blocking(move || {
+                    floor.check(estimated_bytes)?;
+                    output::create(&file, floor, write)
+                })
+                .await?
             }
             #[cfg(feature = "s3")]
             Store::Bucket(bucket) => bucket.put(name, estimated_bytes, write).await,

@@ -113,7 +113,7 @@ impl BackupArgs {
             "only `serve --backup-url` uploads; name a file, or - for a pipe"
         );
         let chosen = choose_recipients(&backup_recipients, self.source, program, &target);
-        let to = Output { file, recipients: Box::pin(chosen).await? };
+        let to = Output::new(file, Box::pin(chosen).await?);
         if to.recipients.is_empty() {
             check_plain_name(&to.file)?;
         }

@@ -10,7 +10,8 @@ use tokio::sync::watch;
 
 use crate::consensus::records::trial;
 use crate::identity::cluster_line::NO_CLUSTER;
-use crate::runtime::applying::applying;
+use crate::runtime::applying::applying_batch;
+use crate::runtime::running_commands::{Commands, RunningCommands};
 use crate::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader,
     SnapshotWriter, StoreDisk,
@@ -28,6 +29,7 @@ pub(crate) struct Attached<L> {
     is_notified: bool,
     wake_ups: watch::Sender<Option<WakeUp>>,
     typed: Option<Arc<TypedSupport>>,
+    running: Arc<RunningCommands>,
     /// Whether each write sets the mark of a trial.
     marks_writes: bool,
     /// Whether one has done so.
@@ -42,6 +44,7 @@ where
     pub(crate) fn new(
         mut machine: Box<dyn OnDiskStateMachine>,
         lineage: L,
+        running: Arc<RunningCommands>,
     ) -> (Attached<L>, watch::Receiver<Option<WakeUp>>) {
         let (wake_ups, receiver) = watch::channel(None);
         let attached = Attached {
@@ -50,6 +53,7 @@ where
             lineage,
             is_notified: false,
             wake_ups,
+            running,
             marks_writes: false,
             is_marked: false,
         };
@@ -92,7 +96,9 @@ where
         let marked = |replies: &[Bytes]| [records(replies), vec![trial::mark()]].concat();
         let records: RecordChanges<'_> = if self.marks_writes { &marked } else { records };
         self.is_marked |= self.marks_writes;
-        let replies = applying(batch, || self.machine.apply(entries, records))?;
+        let apply = || self.machine.apply(entries, records);
+        let replies = applying_batch(&self.running, batch.map(Commands), apply)
+            .map_err(|(error, commands)| error.on(commands))?;
         // Covers a start and a restore too: each leader begins by applying an entry of its term.
         let next = self.machine.next_wake_up()?;
         self.wake_ups.send_if_modified(|last| std::mem::replace(last, next) != *last);

@@ -16,8 +16,9 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use crate::consensus::Engine;
 use crate::identity::high_water::HighWaterMark;
 use crate::identity::text_file::DataFiles;
+use crate::node::monitor::snapshot_room;
 use crate::runtime::tasks::{TaskSet, blocking};
-use crate::storage::disk_space::{WaterMarks, must_refuse};
+use crate::storage::disk_space::{WaterMarks, is_same_disk, must_refuse};
 use crate::storage::reserve;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
@@ -27,10 +28,6 @@ use crate::types::store_disk::StoreDisk;
 /// Interval between checks of the free space. No disk is fast enough to write the gigabyte of the
 /// low-disk mark in this time.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Two measurements are of one disk if the sizes are equal, and the free space differs by no more
-/// than can be written between them.
-const SAME_DISK_BYTES: u64 = 1 << 20;
 
 /// Consecutive checks that must find the disk low before leadership is transferred. If all disks
 /// run full at the same time, the other members need this time to report it.
@@ -93,7 +90,7 @@ impl DiskWatch {
         loop {
             looks.tick().await;
             self.look().await;
-            self.report_delayed_snapshot();
+            snapshot_room::report(&self.engine, &self.log, self.marks).await;
             self.record_high_water_mark(&mut reached).await;
             low_looks =
                 if self.observer.low_disk.is_low() { low_looks.saturating_add(1) } else { 0 };
@@ -117,15 +114,6 @@ impl DiskWatch {
                 self.observer.events.emit(Event::DiskSlow { append, election_timeout_min });
             }
             self.observer.set_disk_slow(pace.slow);
-        }
-    }
-
-    fn report_delayed_snapshot(&self) {
-        let errors = &self.observer.task_errors;
-        if self.engine.offers().is_delayed() {
-            errors.fail("snapshot", "the next one waits for disk space, so the log grows");
-        } else {
-            errors.clear("snapshot");
         }
     }
 
@@ -192,8 +180,7 @@ impl DiskWatch {
         };
 
         let counted = Space { free_bytes: store.record(space.free_bytes), ..space };
-        let is_same_disk = space.total_bytes == own.total_bytes
-            && space.free_bytes.abs_diff(own.free_bytes) <= SAME_DISK_BYTES;
+        let is_same_disk = is_same_disk(space, own);
         let is_deciding = is_same_disk || self.marks.is_tighter(counted, own);
         self.observer.record_spaces(own, if is_deciding { counted } else { own }, self.marks);
 

@@ -37,8 +37,10 @@ pub(super) async fn run(engine: Engine, machine: Machine, log: Arc<dyn LogStore>
             Some(last) => room.min(last.meta.length / 2),
             None => continue,
         };
-        match fits(&machine, limit).await {
-            Ok(true) => {
+        match size_within(&machine, limit).await {
+            Ok(Some(bytes)) => {
+                // This wakes a snapshot that has waited since the state was larger.
+                engine.forecast().know(applied.map_or(0, |it| it.index), bytes);
                 tracing::info!(
                     "low disk space: writing a snapshot, to purge the log and the last one"
                 );
@@ -46,8 +48,8 @@ pub(super) async fn run(engine: Engine, machine: Machine, log: Arc<dyn LogStore>
                     return;
                 }
             }
-            Ok(false) if !frees_log => {}
-            Ok(false) => tracing::warn!(
+            Ok(None) if !frees_log => {}
+            Ok(None) => tracing::warn!(
                 "low disk space: a snapshot does not fit, so the log cannot be purged; free some \
                  space or enlarge the disk"
             ),
@@ -61,16 +63,15 @@ pub(super) async fn run(engine: Engine, machine: Machine, log: Arc<dyn LogStore>
     }
 }
 
-/// Returns whether a snapshot would have at most `limit` bytes. The image is not written to disk.
-async fn fits(machine: &Machine, limit: u64) -> io::Result<bool> {
+/// Returns the size of a snapshot, if that is at most `limit`. The image is not written to disk.
+async fn size_within(machine: &Machine, limit: u64) -> io::Result<Option<u64>> {
     let (records, image) = machine.capture().await?.map_err(io::Error::other)?;
     let measure = move || {
         let record_bytes = records.iter().map(|(key, value)| (key.len() + value.len()) as u64);
         let mut room = Room { left: limit.checked_sub(record_bytes.sum()) };
-        match image(&mut room) {
-            _ if room.left.is_none() => Ok(false),
-            written => written.map(|()| true).map_err(io::Error::other),
-        }
+        let written = image(&mut room);
+        let Some(left) = room.left else { return Ok(None) };
+        written.map(|()| Some(limit - left)).map_err(io::Error::other)
     };
     spawn_blocking(measure).await.map_err(io::Error::other)?
 }

@@ -14,6 +14,7 @@ use telegraph_proto::raft::BackupHead;
 
 use crate::identity::text_file::DataFiles;
 use crate::identity::{Identity, read_identity};
+use crate::storage::log_room::NodeDisks;
 use crate::storage::offline::backup_file::reader::BackupReader;
 use crate::storage::offline::backup_file::writer::BackupWriter;
 use crate::storage::offline::backup_steps::{copy_entries, new_head, write_aside};
@@ -187,12 +188,13 @@ pub fn backup_newest_snapshot(
             "holds no identity: no node was started here; check the path",
         ));
     };
-    backup_snapshot(&files, identity, term, to, progress)
+    backup_snapshot(&files, &NodeDisks::assumed(data_dir), identity, term, to, progress)
 }
 
 /// Works like [`backup_newest_snapshot`], with files that may be on a simulated disk.
 pub(crate) fn backup_snapshot(
     files: &DataFiles,
+    disks: &NodeDisks,
     identity: Identity,
     term: u64,
     to: &Path,
@@ -201,7 +203,7 @@ pub(crate) fn backup_snapshot(
     let mut attempts = ATTEMPTS;
     loop {
         attempts -= 1;
-        match copy_snapshot(files, identity, term, to, progress) {
+        match copy_snapshot(files, disks, identity, term, to, progress) {
             // A newer snapshot has replaced this one meanwhile.
             Err(OfflineError::Io { source, path })
                 if attempts > 0 && path != to && source.kind() == io::ErrorKind::NotFound => {}
@@ -212,6 +214,7 @@ pub(crate) fn backup_snapshot(
 
 fn copy_snapshot(
     files: &DataFiles,
+    disks: &NodeDisks,
     identity: Identity,
     term: u64,
     to: &Path,
@@ -238,7 +241,8 @@ fn copy_snapshot(
         replies: None,
     };
     let head = head_of(files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
-    write_aside(to, |aside, _| source.write(aside, to, &head, progress))?;
+    let floor = disks.backup_floor(to);
+    write_aside(to, |aside, _| source.write(aside.above(floor), to, &head, progress))?;
     Ok(BackupSummary { passed_over, ..summary_of(&head) })
 }
 

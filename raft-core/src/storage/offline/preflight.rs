@@ -1,15 +1,16 @@
-//! Checks that a node makes at its start, without starting it.
+//! Checks that a node makes of its disk and its certificate, without starting it.
 
 use std::path::Path;
 use std::time::Duration;
 
-use raft_core_base::disk::RealDisk;
+use raft_core_base::disk::{Floor, RealDisk};
 use raft_core_wire::rpc::tls::MemberTls;
 use raft_core_wire::tls::Tls;
 
 use crate::config::Config;
 use crate::error::StartError;
 use crate::storage::disk_speed::DiskCheck;
+use crate::storage::log_room::NodeDisks;
 use crate::storage::offline::error::OfflineError;
 
 /// Speed of a disk, as small synced writes show it.
@@ -49,4 +50,11 @@ pub fn disk_speed(directory: &Path, config: &Config) -> Result<DiskSpeed, Offlin
         slow: check.slow,
         advised_election_timeout: advice.map(|advice| advice.election_min),
     })
+}
+
+/// Returns the free space that a backup at `to` must leave to the node that runs in `data_dir`, if
+/// that has the default marks. Blocks.
+#[must_use]
+pub fn backup_floor(data_dir: &Path, to: &Path) -> Floor {
+    NodeDisks::assumed(data_dir).backup_floor(to)
 }

@@ -8,13 +8,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_base::disk::{Disk, FileReader, FileWriter, remove_unsynced};
+use raft_core_base::disk::{Disk, FileReader, FileWriter, Floor, remove_unsynced};
 use telegraph_proto::raft::{Position, SnapshotMeta};
 use tokio::time::Instant;
 
 use crate::runtime::ownership::Ownership;
 use crate::runtime::random::{RandomSource, SystemRandom};
+use crate::storage::disk_space::WaterMarks;
+use crate::storage::log_room::snapshot_floor;
 use crate::storage::snapshot::file::{BLOCK_BYTES, OpenSnapshot, SnapshotFile, encode_head};
+use crate::storage::snapshot::forecast::Forecast;
 use crate::storage::snapshot::offer::SnapshotOffers;
 
 /// Number of bytes of a body written between two syncs. The data thus reaches the disk gradually. A
@@ -29,6 +32,9 @@ const SYNC_BYTES: usize = 1 << 20;
 pub(crate) struct SnapshotDir {
     /// Description of the types in the snapshots that this node writes; may be empty.
     pub(crate) schema: Bytes,
+    /// They decide how much room a snapshot leaves to the log.
+    pub(crate) marks: WaterMarks,
+    pub(crate) forecast: Forecast,
     disk: Arc<dyn Disk>,
     path: Arc<Path>,
     random: Arc<dyn RandomSource>,
@@ -43,6 +49,8 @@ impl SnapshotDir {
         disk.restrict_dir(path);
         let directory = SnapshotDir {
             schema: Bytes::new(),
+            marks: WaterMarks::default(),
+            forecast: Forecast::default(),
             disk,
             path: path.into(),
             random: Arc::new(SystemRandom),
@@ -83,6 +91,18 @@ impl SnapshotDir {
     /// Returns the path of the directory.
     pub(crate) fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Returns the floor for a snapshot that begins now. Blocks.
+    pub(crate) fn floor(&self) -> Floor {
+        snapshot_floor(&self.disk, &self.path, self.marks)
+    }
+
+    /// Returns whether a snapshot of the estimated size would fit now. Fails once the directory is
+    /// closed. Blocks.
+    pub(crate) fn has_room(&self) -> io::Result<bool> {
+        drop(self.ownership.hold()?);
+        Ok(self.floor().check(self.forecast.bytes()).is_ok())
     }
 
     /// Returns a snapshot that has no file, for consensus to ignore.
@@ -166,7 +186,7 @@ impl SnapshotDir {
         let head = encode_head(&meta, room)?;
         file.write_at(&head, 0)?;
         let body = head.len() as u64;
-        let to = FileWriter::new(Arc::clone(&file), body);
+        let to = FileWriter::new(Arc::clone(&file), body).above(self.floor());
         let mut body_writer = ChecksumWriter {
             inner: BufWriter::with_capacity(BLOCK_BYTES, to),
             ownership: &self.ownership,

@@ -5,16 +5,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use prost::Message as _;
-use raft_core_base::disk::{Disk, DiskFile, FileReader, remove_unsynced};
+use raft_core_base::disk::{Disk, DiskFile, FileReader, Floor, remove_unsynced};
 use telegraph_proto::raft::SnapshotMeta;
 
 use crate::runtime::ownership::Ownership;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::{SnapshotFile, checksum_of, damaged, encode_head, read_head};
-
-/// Number of bytes on disk that a received snapshot leaves free. The log needs them for votes and
-/// pointers, because the node stops if it cannot write those.
-const LEFT_FREE_BYTES: u64 = 1 << 20;
 
 /// Number of bytes between two syncs, so that the disk works while the network does.
 const SYNC_BYTES: u64 = 4 << 20;
@@ -33,6 +29,7 @@ pub(crate) struct PartialSnapshot {
     body: u64,
     received: u64,
     checksum: u32,
+    floor: Floor,
     ownership: Ownership,
 }
 
@@ -101,9 +98,17 @@ impl PartialSnapshot {
         file: Arc<dyn DiskFile>,
         body: u64,
     ) -> PartialSnapshot {
-        let (disk, ownership) = (Arc::clone(directory.disk()), directory.ownership.clone());
-        let (path, meta) = (path.to_owned(), meta.clone());
-        PartialSnapshot { disk, path, file, meta, body, received: 0, checksum: 0, ownership }
+        PartialSnapshot {
+            disk: Arc::clone(directory.disk()),
+            path: path.to_owned(),
+            file,
+            meta: meta.clone(),
+            body,
+            received: 0,
+            checksum: 0,
+            floor: directory.floor(),
+            ownership: directory.ownership.clone(),
+        }
     }
 
     /// Returns the number of bytes received so far.
@@ -118,9 +123,7 @@ impl PartialSnapshot {
 
     /// Returns `true` if the disk has room for this many times the body, or does not say.
     pub(crate) fn has_room_for(&self, copies: u64) -> bool {
-        let needed = self.meta.length.saturating_mul(copies).saturating_add(LEFT_FREE_BYTES);
-        let space = self.disk.space(self.path.parent().unwrap_or(Path::new(".")));
-        space.map_or(true, |space| space.free_bytes >= needed)
+        self.floor.check(self.meta.length.saturating_mul(copies)).is_ok()
     }
 
     /// Appends a chunk. Fails if the chunk does not continue the received part, does not match its
@@ -153,16 +156,7 @@ impl PartialSnapshot {
     /// Fails with an error for which [`is_full`] is true if there is no room for the rest.
     fn check_room(&self) -> io::Result<()> {
         let rest = self.meta.length.saturating_sub(self.received);
-        let parent = self.path.parent().unwrap_or(Path::new("."));
-        // If the free space is unknown, a write fails when the disk is full.
-        let Ok(space) = self.disk.space(parent) else { return Ok(()) };
-        let free = space.free_bytes;
-        if rest > 0 && free < rest.saturating_add(LEFT_FREE_BYTES) {
-            let why =
-                format!("the snapshot needs {rest} more bytes of disk space, and {free} are free");
-            return Err(io::Error::new(io::ErrorKind::StorageFull, why));
-        }
-        Ok(())
+        self.floor.check(rest)
     }
 
     /// Verifies the complete snapshot and makes it durable. A snapshot that differs from the

@@ -350,7 +350,8 @@ impl Archive {
         self.findings().begun = Some(name.clone());
         let recipients = self.recipients.clone();
         let file = name.to_string();
-        let storing = store.put(&file, backup.estimated_bytes(), move |to| {
+        let floor = node.internal().backup_floor(&self.schedule.directory).await;
+        let storing = store.put_above(floor, &file, backup.estimated_bytes(), move |to| {
             recipients.encrypt(to, |to| Ok(backup.write_to(to)?))
         });
         storing.await?;

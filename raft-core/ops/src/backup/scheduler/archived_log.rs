@@ -378,8 +378,10 @@ impl LogArchive {
         let file = name.to_string();
         let limit = PIECE_TIMEOUT + Duration::from_secs(bytes / SLOWEST_RATE);
         let _lock = store.lock(".log-lock")?;
-        let storing =
-            store.put(&file, bytes, move |to| recipients.encrypt(to, |to| Ok(piece.write_to(to)?)));
+        let floor = self.node.internal().backup_floor(&self.archive.schedule.directory).await;
+        let storing = store.put_above(floor, &file, bytes, move |to| {
+            recipients.encrypt(to, |to| Ok(piece.write_to(to)?))
+        });
         let stored = timeout(limit, storing).await.ok();
         stored.with_context(|| {
             format!("the store has not taken an archive segment in {limit:?}")

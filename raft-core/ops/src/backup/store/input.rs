@@ -183,7 +183,7 @@ impl Input {
         if !self.is_bundle && (!self.is_encrypted || identity.is_some()) {
             check_plain_name(&file)?;
         }
-        let output = Output { file, recipients: Recipients::default() };
+        let output = Output::new(file, Recipients::default());
         spawn_blocking(move || output.write(|to| self.copy(identity, to))).await?
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use raft_core::offline::backup::{BackupSummary, verify_stream};
 use raft_core::offline::error::OfflineError;
-use raft_core_base::disk::{FileWriter, RealDisk, Replacement};
+use raft_core_base::disk::{FileWriter, Floor, RealDisk, Replacement};
 
 use crate::backup::store::encryption::Recipients;
 
@@ -18,9 +18,15 @@ pub(crate) const BLOCK_BYTES: usize = 256 << 10;
 pub(crate) struct Output {
     pub(crate) file: PathBuf,
     pub(crate) recipients: Recipients,
+    /// Free space that the file leaves to a running node.
+    pub(crate) floor: Floor,
 }
 
 impl Output {
+    pub(crate) fn new(file: PathBuf, recipients: Recipients) -> Output {
+        Output { file, recipients, floor: Floor::default() }
+    }
+
     pub(crate) fn is_standard(&self) -> bool {
         self.file == Path::new("-") || self.file == Path::new("/dev/stdout")
     }
@@ -53,7 +59,7 @@ impl Output {
     pub(crate) fn write<T>(&self, write: impl FnOnce(&mut dyn Write) -> Result<T>) -> Result<T> {
         self.check()?;
         if !self.is_standard() {
-            return create(&self.file, |to| self.recipients.encrypt(to, write));
+            return create(&self.file, self.floor.clone(), |to| self.recipients.encrypt(to, write));
         }
         let mut to = io::stdout().lock();
         let written = self.recipients.encrypt(&mut to, write)?;
@@ -63,10 +69,15 @@ impl Output {
 }
 
 /// Creates a file completely and durably, or not at all. Blocks.
-pub(crate) fn create<T>(file: &Path, write: impl FnOnce(&mut dyn Write) -> Result<T>) -> Result<T> {
+pub(crate) fn create<T>(
+    file: &Path,
+    floor: Floor,
+    write: impl FnOnce(&mut dyn Write) -> Result<T>,
+) -> Result<T> {
     let name = || file.display().to_string();
     let new = Replacement::begin(&RealDisk, file).with_context(name)?;
-    let mut to = BufWriter::with_capacity(BLOCK_BYTES, FileWriter::new(Arc::clone(new.file()), 0));
+    let writer = FileWriter::new(Arc::clone(new.file()), 0).above(floor);
+    let mut to = BufWriter::with_capacity(BLOCK_BYTES, writer);
     let written = write(&mut to)?;
     to.flush().and_then(|()| new.file().sync_data()).with_context(name)?;
     new.commit().with_context(name)?;

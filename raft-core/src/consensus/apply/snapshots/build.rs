@@ -20,6 +20,7 @@ use crate::consensus::records::engine_records::EngineState;
 use crate::consensus::sessions::keys::encoded::EncodedKeys;
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::fatal_error::FatalError;
+use crate::runtime::ownership::Ownership;
 use crate::state_machine::{KeyValue, MachineError, SnapshotWriter};
 use crate::storage::replies::ReplyStore;
 use crate::storage::snapshot::directory::SnapshotDir;
@@ -31,8 +32,12 @@ use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
 use crate::types::level::StoredVersion;
 
-/// Delay before another attempt to write a snapshot for which there was no disk space.
-const FULL_PAUSE: Duration = Duration::from_secs(5);
+/// Pause after a snapshot has not fit. It doubles, because each attempt encodes the whole state.
+const FIRST_PAUSE: Duration = Duration::from_secs(5);
+const LONGEST_PAUSE: Duration = Duration::from_mins(5);
+
+/// Interval at which a waiting snapshot looks at the free space.
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Builds one snapshot.
 pub(crate) struct SnapshotBuild {
@@ -51,27 +56,75 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuild {
     type SnapshotData = SnapshotFile;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+        // The node continues without the snapshot. The loop ends when the node has stopped.
+        let mut pause = FIRST_PAUSE;
         loop {
-            match self.build().await {
-                Err(error) if is_full(&error) => {
-                    // The node continues without the snapshot. The loop ends when the state machine
-                    // has stopped.
-                    if !self.offers.is_delayed() {
-                        self.offers.set_delayed(true);
-                        self.observer.events.emit(Event::SnapshotDelayed);
+            if self.has_room().await? || self.fits_as_measured().await? {
+                match self.build().await {
+                    Err(error) if is_full(&error) => self.measure().await?,
+                    built => {
+                        self.offers.set_delayed(false);
+                        return built;
                     }
-                    tokio::time::sleep(FULL_PAUSE).await;
-                }
-                built => {
-                    self.offers.set_delayed(false);
-                    return built;
                 }
             }
+
+            if !self.offers.is_delayed() {
+                self.offers.set_delayed(true);
+                self.observer.events.emit(Event::SnapshotDelayed);
+            }
+            self.wait_for_room(pause).await?;
+            pause = (pause * 2).min(LONGEST_PAUSE);
         }
     }
 }
 
 impl SnapshotBuild {
+    async fn has_room(&self) -> io::Result<bool> {
+        let snapshots = self.snapshots.clone();
+        blocking(move || snapshots.has_room()).await
+    }
+
+    /// The estimate alone must not hold a snapshot back, because commands may have deleted data.
+    async fn fits_as_measured(&self) -> io::Result<bool> {
+        self.measure().await?;
+        self.has_room().await
+    }
+
+    /// Corrects the estimate by encoding a snapshot without writing it.
+    async fn measure(&self) -> io::Result<()> {
+        let forecast = self.snapshots.forecast.clone();
+        if forecast.is_known_at(self.applied.borrow().map_or(0, |it| it.index)) {
+            return Ok(());
+        }
+
+        let captured = self.capture().await?;
+        let (meta, body) = captured.map_err(|error| failed(&self.fatal_error, error))?;
+        let ownership = self.snapshots.ownership.clone();
+        blocking(move || {
+            // An image that fails counts as far as it got, so that an attempt meets its error.
+            let mut counted = Counted { bytes: 0, ownership };
+            let _ = body(&mut counted);
+            forecast.know(meta.last_applied.map_or(0, |it| it.index), counted.bytes);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Waits until the disk has gained the room that it lacks, and at most for `pause`. A disk that
+    /// only seems to have room, as under a quota, gets the whole pause.
+    async fn wait_for_room(&self, pause: Duration) -> io::Result<()> {
+        let end = Instant::now() + pause;
+        let had_room = self.has_room().await?;
+        while Instant::now() < end {
+            tokio::time::sleep(LOOK_INTERVAL).await;
+            if self.has_room().await? && !had_room {
+                break;
+            }
+        }
+        Ok(())
+    }
+
     /// Writes an image of at most `limit` bytes, which does not become the node's snapshot. No
     /// failure of it stops the node.
     pub(crate) async fn image(&self, limit: u64) -> Result<OpenSnapshot, MachineError> {
@@ -143,6 +196,24 @@ impl SnapshotBuild {
     fn no_snapshot(&self) -> Snapshot {
         let snapshot = self.snapshots.without_body(proto::SnapshotMeta::default());
         Snapshot { meta: SnapshotMeta::default(), snapshot }
+    }
+}
+
+/// Counts bytes, and discards them. It fails once the node has released its directory.
+struct Counted {
+    bytes: u64,
+    ownership: Ownership,
+}
+
+impl io::Write for Counted {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        drop(self.ownership.hold()?);
+        self.bytes = self.bytes.saturating_add(bytes.len() as u64);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 

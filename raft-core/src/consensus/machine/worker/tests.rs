@@ -138,8 +138,10 @@ async fn nothing_is_applied_inline_once_a_stop_has_begun() {
 #[tokio::test]
 async fn the_lineage_is_passed_on_the_thread() {
     let idle = Idle { applies_inline: true, _alive: Arc::default() };
-    let machine =
-        Machine::start(Attached::new(Box::new(idle), || [1; 16].into()).0, Default::default())
-            .unwrap();
+    let machine = Machine::start(
+        Attached::new(Box::new(idle), || [1; 16].into(), Arc::default()).0,
+        Default::default(),
+    )
+    .unwrap();
     assert_ne!(machine.run_apply(1, where_it_runs).await.unwrap(), thread::current().id());
 }

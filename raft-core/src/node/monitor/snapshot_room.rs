@@ -1,0 +1,58 @@
+//! Says beforehand that the next snapshot will not fit on the disk, and how much room it needs.
+
+use std::sync::Arc;
+
+use raft_core_base::log::LogStore;
+
+use crate::consensus::Engine;
+use crate::runtime::tasks::blocking;
+use crate::storage::disk_space::WaterMarks;
+use crate::storage::log_room::needed_for_snapshot;
+
+const TASK: &str = "snapshot";
+
+const MIB: u64 = 1 << 20;
+
+/// Compares the estimate of the next snapshot with the free space that was measured last.
+pub(super) async fn report(engine: &Engine, log: &Arc<dyn LogStore>, marks: WaterMarks) {
+    let bytes = estimate(engine, log).await;
+    let observer = engine.observer();
+    let space = observer.low_disk.space();
+    let needed = needed_for_snapshot(bytes, space, marks);
+    // A disk that does not tell its size has never been measured.
+    let lacking = if space.total_bytes > 0 { needed.saturating_sub(space.free_bytes) } else { 0 };
+    observer.metrics.snapshot_lacking_bytes.set(lacking);
+
+    let state = match engine.offers().is_delayed() {
+        true => "the next one waits for disk space, so the log grows",
+        false if lacking > 0 => "the next one will probably not fit on the disk",
+        false => {
+            observer.task_errors.clear(TASK);
+            return;
+        }
+    };
+    let why = format!(
+        "{state}: it needs about {} MiB free, and {} MiB are. Enlarge the disk or delete data \
+         (\"The disk is full\" in the runbook)",
+        needed.div_ceil(MIB),
+        space.free_bytes / MIB
+    );
+    if observer.task_errors.fail(TASK, &why) {
+        tracing::warn!(why, "a snapshot lacks disk space; enlarge the disk or delete data");
+    }
+}
+
+async fn estimate(engine: &Engine, log: &Arc<dyn LogStore>) -> u64 {
+    let forecast = engine.forecast().clone();
+    if let Some(newest) = engine.offers().newest() {
+        forecast.know(newest.upto().index, newest.meta.length);
+    }
+
+    let applied = engine.applied().borrow().map_or(0, |it| it.index);
+    let log = Arc::clone(log);
+    blocking(move || {
+        forecast.follow(&*log, applied);
+        forecast.bytes()
+    })
+    .await
+}
