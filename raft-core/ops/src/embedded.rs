@@ -26,5 +26,6 @@ pub(crate) mod running;
 #[warn(missing_docs)]
 pub(crate) mod settings;
 pub mod sql;
+pub mod sql_text;
 mod threads;
 mod upgrade;

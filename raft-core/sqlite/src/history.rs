@@ -11,7 +11,7 @@ use crate::state::{self, HASHES};
 
 pub(crate) type Hash = [u8; 32];
 
-/// The hash of each migration, by its number. Those of 0.1.4 and of imports have none.
+/// The hash of each migration, by its number. Those of 0.1.4 and of older imports have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct History(pub(crate) BTreeMap<u32, Hash>);
 
@@ -22,6 +22,11 @@ pub(crate) fn hash(sql: &str) -> Hash {
 }
 
 impl History {
+    /// Returns the history of a database that has had these migrations.
+    pub(crate) fn of(migrations: &[&str]) -> History {
+        History((1..).zip(migrations.iter().map(|sql| hash(sql))).collect())
+    }
+
     pub(crate) fn read(db: &Connection) -> Result<History> {
         if !schema::has_table(db, HASHES)? {
             return Ok(History::default());

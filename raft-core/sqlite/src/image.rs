@@ -49,8 +49,18 @@ pub(crate) struct Image<'a> {
 
 /// Writes the service's part of a database, which must be in a transaction.
 pub(crate) fn write(db: &Connection, migrated: Migrated, to: &mut dyn Write) -> Result<(), Error> {
+    write_with(db, migrated, &History::read(db)?, to)
+}
+
+/// Works like [`write()`] with hashes that the database does not hold.
+pub(crate) fn write_with(
+    db: &Connection,
+    migrated: Migrated,
+    history: &History,
+    to: &mut dyn Write,
+) -> Result<(), Error> {
     let mut image = Writer { db, to: BufWriter::with_capacity(BUFFER_BYTES, to) };
-    image.header(migrated, &History::read(db)?)?;
+    image.header(migrated, history)?;
     for name in ["user_version", "application_id"] {
         let value = schema::number(db, &format!("PRAGMA {name}"))?;
         image.statement(&format!("PRAGMA {name} = {value}"))?;

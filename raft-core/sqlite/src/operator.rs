@@ -5,24 +5,29 @@
 
 mod json;
 mod log;
+mod query;
 mod sql;
 
 use std::fmt::Display;
 use std::io::{Write as _, stderr, stdout};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgMatches, FromArgMatches, Parser, Subcommand};
+use raft_core_ops::internal::cli::bounded_duration;
 use raft_core_ops::internal::cli::output::warning;
 use raft_core_ops::internal::embedded::apart::Apart;
-use raft_core_ops::internal::embedded::sql::{confirmed_index, query, send, start, write};
+use raft_core_ops::internal::embedded::sql::{self as request, confirmed_index, send, start};
+use raft_core_ops::internal::embedded::sql_text::SqlText;
 use raft_core_ops::internal::settings::DataDir;
 pub use raft_core_ops::{Error, Running, Settings};
 use raft_core_ops::{Operator, OperatorCommand};
 
 use crate::database::handle::Database;
 use crate::database::service::Service;
+use crate::file::File;
 use crate::plain::{self, Exported};
 
 const UNCONFIRMED_EXPORT: &str = "no leader has confirmed that this database is current, so the \
@@ -45,19 +50,23 @@ enum Choice {
 
 #[derive(Debug, Subcommand)]
 enum Sql {
-    /// Run a query at the running node, and print its rows as lines of JSON.
+    /// Run one SELECT, EXPLAIN or PRAGMA at the running node, and print its rows as lines of JSON.
     Query {
-        /// One SELECT.
-        #[arg(allow_hyphen_values = true)]
-        sql: String,
+        #[command(flatten)]
+        sql: SqlText,
+        /// Maximum time for the query [default: 4min].
+        #[arg(long, value_name = "TIME", value_parser = bounded_duration)]
+        timeout: Option<Duration>,
         #[command(flatten)]
         data: DataDir,
     },
     /// Run statements as one transaction, through the running node.
     Execute {
-        /// The statements, separated by semicolons, without BEGIN and COMMIT.
-        #[arg(allow_hyphen_values = true)]
-        sql: String,
+        #[command(flatten)]
+        sql: SqlText,
+        /// Maximum time to wait for the transaction [default: 30s].
+        #[arg(long, value_name = "TIME", value_parser = bounded_duration)]
+        timeout: Option<Duration>,
         /// Idempotency key. While the cluster keeps it, a repetition gets the first result.
         #[arg(long, value_parser = NonEmptyStringValueParser::new())]
         key: Option<String>,
@@ -73,6 +82,9 @@ enum Sql {
         /// Number of this program's migrations that the database has had.
         #[arg(long, value_name = "NUMBER")]
         migrations: u32,
+        /// Accept that number although the database seems to have had other migrations.
+        #[arg(long)]
+        trust_number: bool,
     },
     /// Copy the database of a node, which may be running, to a plain SQLite database.
     Export {
@@ -98,8 +110,10 @@ impl Service {
         path: impl AsRef<Path>,
     ) -> Result<Running<Database>, Error> {
         let path = path.as_ref().to_owned();
+        // If this fails, so does the start of the node.
+        let file = File::new(&path, self.definition).ok();
         let start_node = move |builder| self.start_node(builder, path);
-        start(&self.operator(), settings, start_node, |db| Some(sql::runner(db))).await
+        start(&self.operator(), settings, start_node, |db| Some(sql::runner(db, file?))).await
     }
 
     /// [Starts](Service::start) a node, runs your server, and stops the node when that has ended.
@@ -141,12 +155,18 @@ impl Service {
             Choice::Sql(Apart(command)) => command,
         };
         let outcome = match command {
-            Sql::Query { sql, data } => return send(&operator, &data, query(sql)).await,
-            Sql::Execute { sql, key, data } => {
-                return send(&operator, &data, write(sql, key)).await;
+            Sql::Query { sql, timeout, data } => {
+                return send(&operator, &data, sql, request::query(timeout)).await;
             }
-            Sql::Import { database, backup, migrations } => {
-                self.import(database, migrations, &backup).map(|_| {
+            Sql::Execute { sql, timeout, key, data } => {
+                return send(&operator, &data, sql, request::write(key, timeout)).await;
+            }
+            Sql::Import { database, backup, migrations, trust_number } => {
+                let imported = match trust_number {
+                    true => self.import_trusting_number(database, migrations, &backup),
+                    false => self.import(database, migrations, &backup),
+                };
+                imported.map(|_| {
                     let (backup, command) = (backup.display(), self.command);
                     format!("Wrote {backup}. Load it on one node with `{command} restore`.")
                 })

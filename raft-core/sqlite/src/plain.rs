@@ -30,7 +30,16 @@ struct Source {
     view: Option<Connection>,
     records: Vec<(Vec<u8>, Vec<u8>)>,
     migrated: Migrated,
+    history: History,
     declaration: Declaration,
+}
+
+/// The number of migrations that a database is said to have had.
+#[derive(Clone, Copy)]
+pub(crate) struct Claim {
+    pub(crate) number: u32,
+    /// Whether it stands against the signs of another number.
+    pub(crate) is_trusted: bool,
 }
 
 impl<M: SqliteMachine> Store<M> {
@@ -41,7 +50,8 @@ impl<M: SqliteMachine> Store<M> {
     /// backup. That needs room for twice its size.
     ///
     /// `migrations` says how many of [`MIGRATIONS`](SqliteMachine::MIGRATIONS) the database has
-    /// had. The cluster runs the others before it is ready.
+    /// had. The cluster runs the others before it is ready. The backup has the hashes of the
+    /// former, so a node refuses a build in which they have changed.
     ///
     /// # Errors
     /// If the database has anything that cannot be replicated; the error lists it all. Also if it
@@ -52,20 +62,31 @@ impl<M: SqliteMachine> Store<M> {
         migrations: u32,
         backup: impl AsRef<Path>,
     ) -> Result<BackupSummary, Error> {
-        Store::<M>::import_as(Definition::of::<M>(), database.as_ref(), migrations, backup.as_ref())
+        let claim = Claim { number: migrations, is_trusted: false };
+        Store::<M>::import_as(Definition::of::<M>(), database.as_ref(), claim, backup.as_ref())
+    }
+
+    /// Works like [`import`](Store::import), but accepts a database whose `user_version` is another
+    /// number, or that has an object which only a later migration creates. Blocks.
+    pub fn import_trusting_number(
+        database: impl AsRef<Path>,
+        migrations: u32,
+        backup: impl AsRef<Path>,
+    ) -> Result<BackupSummary, Error> {
+        let claim = Claim { number: migrations, is_trusted: true };
+        Store::<M>::import_as(Definition::of::<M>(), database.as_ref(), claim, backup.as_ref())
     }
 
     pub(crate) fn import_as(
         build: Definition,
         database: &Path,
-        migrations: u32,
+        claim: Claim,
         backup: &Path,
     ) -> Result<BackupSummary, Error> {
         let room =
             system::private_directory_beside(backup).map_err(|it| Error::io(it).at(backup))?;
-        let source = on_large_stack(|| {
-            Source::open::<M>(&File::new(database, build)?, migrations, room.path())
-        });
+        let source =
+            on_large_stack(|| Source::open::<M>(&File::new(database, build)?, claim, room.path()));
         drop(room);
 
         let source = source.map_err(|error| error.at(database))?;
@@ -129,7 +150,8 @@ fn copy(mut view: Connection, to: &File) -> Result<(), Error> {
 }
 
 impl Source {
-    fn open<M: SqliteMachine>(file: &File, number: u32, room: &Path) -> Result<Source, Error> {
+    fn open<M: SqliteMachine>(file: &File, claim: Claim, room: &Path) -> Result<Source, Error> {
+        let Claim { number, is_trusted } = claim;
         let build = file.definition;
         let migrated = Migrated { number, has_tables: number == build.version() };
         migrated.check(build.version())?;
@@ -137,21 +159,25 @@ impl Source {
 
         // The file of a former member keeps its positions, log time, idempotency keys and hashes.
         let mut records = Vec::new();
-        if state::exists(&view)? {
+        let mut history = History::of(&build.migrations[..number as usize]);
+        let is_former_member = state::exists(&view)?;
+        if is_former_member {
             state::check_format(&view)?;
             let had = State::read(&view)?.migrated.number;
             if had != number {
                 return Err(Error::File(format!("it has had {had} migrations, not {number}")));
             }
-            History::read(&view)?.check(&build).map_err(Error::File)?;
+            history = History::read(&view)?;
+            history.check(&build).map_err(Error::File)?;
             records = state::records(&view)?;
         }
 
-        source::check(&mut view, build, migrated, room)?;
+        source::check(&mut view, build, migrated, is_trusted || is_former_member, room)?;
         Ok(Source {
             view: Some(view),
             records,
             migrated,
+            history,
             declaration: Store::<M>::declared(&build),
         })
     }
@@ -172,7 +198,10 @@ impl OnDiskStateMachine for Source {
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
         let (view, migrated) = (self.view.take().ok_or_else(only_read)?, self.migrated);
-        Ok(Box::new(move |to| image::write(&view, migrated, to).map_err(MachineError::new)))
+        let history = self.history.clone();
+        Ok(Box::new(move |to| {
+            image::write_with(&view, migrated, &history, to).map_err(MachineError::new)
+        }))
     }
 
     fn apply(&mut self, _: &[Entry], _: RecordChanges<'_>) -> Result<Vec<Bytes>, MachineError> {

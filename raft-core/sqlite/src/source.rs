@@ -39,6 +39,10 @@ pub(crate) fn open(file: &File) -> Result<Connection, Error> {
                  `sqlite3 COPY .tables`, and import that"
             ))
         }
+        Some(ErrorCode::NotADatabase) => Error::File(format!(
+            "{error}. If it is a dump of SQL, load it with `sqlite3 NEW.db < DUMP.sql`, and import \
+             that database"
+        )),
         _ => error.into(),
     })?;
 
@@ -59,6 +63,7 @@ pub(crate) fn check(
     view: &mut Connection,
     build: Definition,
     migrated: Migrated,
+    is_number_trusted: bool,
     room: &Path,
 ) -> Result<(), Error> {
     let empty = File::disposable(&room.join("empty.db"), build)?;
@@ -70,7 +75,7 @@ pub(crate) fn check(
         problems.push(format!("its text is in UTF-16, which sorts differently; {convert}"));
     }
     refuse(&problems)?;
-    check_number(view, &empty, &build.migrations[..migrated.number as usize])?;
+    check_number(view, &empty, migrated.number as usize, is_number_trusted)?;
 
     // The rest reads the whole file.
     view.execute_batch("PRAGMA ignore_check_constraints = ON")?;
@@ -110,32 +115,81 @@ fn refuse(problems: &[String]) -> Result<(), Error> {
     Err(Error::File(format!("nothing was imported. Change these in a copy first:\n- {all}")))
 }
 
-/// Runs the migrations that the database is said to have had on an empty one, and compares the two.
-fn check_number(view: &Connection, empty: &File, had: &[&str]) -> Result<(), Error> {
-    let mut last = BTreeSet::new();
-    let mut ever = BTreeSet::new();
-    let failure = Writer::open(empty)?.rehearse(had, |db| {
-        last = BTreeSet::from_iter(schema::texts(db, NAMES, [])?);
-        ever.extend(last.iter().cloned());
+/// What a migration leaves of a database that was empty before the first.
+#[derive(Default)]
+struct Stage {
+    names: BTreeSet<String>,
+    user_version: i64,
+}
+
+impl Stage {
+    fn of(db: &Connection) -> rusqlite::Result<Stage> {
+        let names = BTreeSet::from_iter(schema::texts(db, NAMES, [])?);
+        Ok(Stage { names, user_version: schema::number(db, "PRAGMA user_version")? })
+    }
+}
+
+/// Runs the migrations on an empty database, and compares it with one that has had `number`.
+fn check_number(
+    view: &Connection,
+    empty: &File,
+    number: usize,
+    is_trusted: bool,
+) -> Result<(), Error> {
+    // The list ends early if the first migration is empty, and stands for the schema of that time.
+    let mut stages = vec![Stage::default()];
+    Writer::open(empty)?.rehearse(empty.definition.migrations, |db| {
+        stages.push(Stage::of(db)?);
         Ok(())
     });
-    // They cannot run if the first is empty, and stands for the schema of that time.
-    if failure.is_some() {
-        return Ok(());
+    let found = Stage::of(view)?;
+
+    let wrong = signs_of_fewer(&found, &stages, number);
+    if !wrong.is_empty() {
+        return Err(Error::File(format!(
+            "nothing was imported, because the database has not had {number} migrations:\n- {}",
+            wrong.join("\n- ")
+        )));
     }
 
-    let found = BTreeSet::from_iter(schema::texts(view, NAMES, [])?);
-    let lacking = last.difference(&found).map(|name| format!("it lacks the {name}"));
-    let dropped = ever.difference(&last).filter(|name| found.contains(*name));
-    let wrong = Vec::from_iter(lacking.chain(dropped.map(|it| format!("it still has the {it}"))));
-    if wrong.is_empty() {
+    let doubts = doubts(&found, &stages, number);
+    if is_trusted || doubts.is_empty() {
         return Ok(());
     }
     Err(Error::File(format!(
-        "nothing was imported, because the database has not had {} migrations:\n- {}",
-        had.len(),
-        wrong.join("\n- ")
+        "nothing was imported, because the database does not seem to have had exactly {number} \
+         migrations:\n- {}\nWith too low a number, a migration would run twice. If you are sure \
+         of it, add --trust-number, or call `import_trusting_number`",
+        doubts.join("\n- ")
     )))
+}
+
+/// Returns what shows that a database lacks one of the first `number` migrations.
+fn signs_of_fewer(found: &Stage, stages: &[Stage], number: usize) -> Vec<String> {
+    let Some(last) = stages.get(number) else { return Vec::new() };
+    let lacking = last.names.difference(&found.names).map(|name| format!("it lacks the {name}"));
+    let was_dropped = |name: &&String| stages[..number].iter().any(|it| it.names.contains(*name));
+    let dropped = found.names.difference(&last.names).filter(was_dropped);
+    lacking.chain(dropped.map(|name| format!("it still has the {name}"))).collect()
+}
+
+/// Returns what suggests another number, although it may have another cause.
+fn doubts(found: &Stage, stages: &[Stage], number: usize) -> Vec<String> {
+    let mut all = Vec::new();
+    let version = found.user_version;
+    // The migrations may set it themselves, in a way of their own.
+    let is_set_so = stages.get(number).is_some_and(|it| it.user_version == version);
+    if version != 0 && usize::try_from(version) != Ok(number) && !is_set_so {
+        all.push(format!("its user_version is {version}"));
+    }
+
+    for name in &found.names {
+        let creator = stages.iter().position(|stage| stage.names.contains(name));
+        if let Some(later) = creator.filter(|it| *it > number) {
+            all.push(format!("it has the {name}, which migration {later} creates"));
+        }
+    }
+    all
 }
 
 /// Names the first column of each table whose values the copy has not kept. An image leaves out the

@@ -151,7 +151,7 @@ impl Operator {
         &self,
         settings: Settings,
         start: impl FnOnce(NodeBuilder) -> F,
-        run_sql: fn(&N) -> Option<RunSql>,
+        run_sql: impl FnOnce(&N) -> Option<RunSql>,
     ) -> Result<Running<N>, Error> {
         let flags = settings.parsed().map_err(Error)?;
         let launch = Launch::new(self.program, &flags).map_err(|wrong| Error(wrong.into()))?;

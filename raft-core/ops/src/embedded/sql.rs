@@ -19,6 +19,7 @@ use crate::embedded::listing::print;
 use crate::embedded::operator::Operator;
 use crate::embedded::running::Running;
 use crate::embedded::settings::Settings;
+use crate::embedded::sql_text::SqlText;
 use crate::exit::report;
 use crate::settings::DataDir;
 
@@ -33,21 +34,22 @@ pub async fn start<N: AsRef<Node>, F: Future<Output = Result<N, StartError>>>(
     operator: &Operator,
     settings: Settings,
     start: impl FnOnce(NodeBuilder) -> F,
-    run_sql: fn(&N) -> Option<RunSql>,
+    run_sql: impl FnOnce(&N) -> Option<RunSql>,
 ) -> Result<Running<N>, Error> {
     operator.start_with(settings, start, run_sql).await
 }
 
-/// Returns the request that runs a query.
+/// Returns the request that runs a query, without its SQL.
 #[must_use]
-pub fn query(sql: String) -> RunSqlRequest {
-    RunSqlRequest { sql, is_write: false, key: None }
+pub fn query(timeout: Option<Duration>) -> RunSqlRequest {
+    let timeout_ms = timeout.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX));
+    RunSqlRequest { timeout_ms, ..RunSqlRequest::default() }
 }
 
-/// Returns the request that runs a write.
+/// Returns the request that runs a write, without its SQL.
 #[must_use]
-pub fn write(sql: String, key: Option<String>) -> RunSqlRequest {
-    RunSqlRequest { sql, is_write: key.is_none(), key }
+pub fn write(key: Option<String>, timeout: Option<Duration>) -> RunSqlRequest {
+    RunSqlRequest { is_write: key.is_none(), key, ..query(timeout) }
 }
 
 /// Returns an index up to which the running node has applied all acknowledged writes. Returns
@@ -56,16 +58,24 @@ pub async fn confirmed_index(operator: &Operator, data: &DataDir) -> Option<u64>
     let node =
         LocalNode { program: operator.program, data_dir: data.path(), limit: ANSWER_TIMEOUT };
     // A query waits for those writes.
-    ask(&node, query("SELECT 1".into())).await.ok()?;
+    ask(&node, RunSqlRequest { sql: "SELECT 1".into(), ..query(None) }).await.ok()?;
     Some(node.status().await.ok()?.applied_index)
 }
 
 /// Sends SQL to the running node, prints the answer or the failure, and returns the exit code.
-pub async fn send(operator: &Operator, data: &DataDir, request: RunSqlRequest) -> ExitCode {
+/// Blocks while it reads the text.
+pub async fn send(
+    operator: &Operator,
+    data: &DataDir,
+    text: SqlText,
+    request: RunSqlRequest,
+) -> ExitCode {
     let program = operator.program;
-    let node = LocalNode { program, data_dir: data.path(), limit: TIMEOUT };
+    // The node's own answer at the timeout says more than its silence.
+    let limit = request.timeout_ms.map_or(TIMEOUT, |it| Duration::from_millis(it) + ANSWER_TIMEOUT);
+    let node = LocalNode { program, data_dir: data.path(), limit };
     let sending = async {
-        let lines = ask(&node, request).await?;
+        let lines = ask(&node, RunSqlRequest { sql: text.read()?, ..request }).await?;
         print(program, stream::iter([Ok(lines)]).boxed()).await
     };
     sending.await.map_or_else(|error| report(program.name, &error), |()| ExitCode::SUCCESS)
@@ -106,7 +116,7 @@ mod tests {
             data_dir: directory.path().into(),
             limit: Duration::from_millis(50),
         };
-        let request = |is_write| RunSqlRequest { sql: "SELECT 1".into(), is_write, key: None };
+        let request = |is_write| RunSqlRequest { sql: "SELECT 1".into(), is_write, ..query(None) };
 
         let write = ask(&node, request(true)).await.unwrap_err();
         assert_eq!(write.to_string(), UNKNOWN_OUTCOME);

@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::file::File;
 use crate::machine::Definition;
 use crate::node::SqliteNode;
-use crate::plain;
+use crate::plain::{self, Claim};
 use crate::store::Store;
 
 /// Time for the migrations of a temporary database.
@@ -125,12 +125,19 @@ impl Service {
         migrations: u32,
         backup: impl AsRef<Path>,
     ) -> Result<BackupSummary, Error> {
-        Store::<Statements>::import_as(
-            self.definition,
-            database.as_ref(),
-            migrations,
-            backup.as_ref(),
-        )
+        let claim = Claim { number: migrations, is_trusted: false };
+        Store::<Statements>::import_as(self.definition, database.as_ref(), claim, backup.as_ref())
+    }
+
+    /// Turns a plain database into a backup, as [`Store::import_trusting_number`] does. Blocks.
+    pub fn import_trusting_number(
+        self,
+        database: impl AsRef<Path>,
+        migrations: u32,
+        backup: impl AsRef<Path>,
+    ) -> Result<BackupSummary, Error> {
+        let claim = Claim { number: migrations, is_trusted: true };
+        Store::<Statements>::import_as(self.definition, database.as_ref(), claim, backup.as_ref())
     }
 
     /// Copies the database of a member to a plain one, as [`Store::export`] does. Blocks.

@@ -1,31 +1,42 @@
-//! Runs an operator's SQL on the node, and writes its rows as lines of JSON.
+//! Runs an operator's SQL on the node.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use raft_core_ops::internal::embedded::inspection::{RunSql, SqlFailure};
 use raft_core_ops::internal::embedded::sql::RunSqlRequest;
-use rusqlite::{Connection, ffi};
-use serde_json::json;
+use rusqlite::ffi;
 
 use crate::database::handle::Database;
 use crate::database::statement::sql;
 use crate::error::{Error, failure};
-use crate::operator::json::{of_outcome, of_value};
-use crate::{limits, syntax};
+use crate::file::File;
+use crate::operator::json::of_outcome;
+use crate::operator::query;
+use crate::syntax;
 
-/// Size of a query's output from which it fails. The node holds all of it in memory.
-const OUTPUT_BYTES_MAX: u64 = 3 << 20;
+/// Time for a query, unless the operator gives another. The command waits a little longer.
+const QUERY_TIMEOUT: Duration = Duration::from_mins(4);
 
-pub(super) fn runner(db: &Database) -> RunSql {
+/// The words that begin or end a transaction, and those that may follow them.
+const BOUNDARIES: [&str; 4] = ["begin", "commit", "end", "rollback"];
+const BOUNDARY_WORDS: [&str; 4] = ["deferred", "immediate", "exclusive", "transaction"];
+
+pub(super) fn runner(db: &Database, file: File) -> RunSql {
     let db = db.clone();
-    Arc::new(move |RunSqlRequest { sql: text, is_write, key }| {
+    Arc::new(move |RunSqlRequest { sql: text, is_write, key, timeout_ms }| {
         // The service's own keys are its callers' to choose.
         let db =
             key.map_or_else(|| db.clone(), |key| db.with_key(format!("operator\0{key}").as_str()));
+        let timeout = timeout_ms.map(Duration::from_millis);
+        let db = timeout.map_or_else(|| db.clone(), |timeout| db.with_timeout(timeout));
+        let file = file.clone();
+
         Box::pin(async move {
+            let text = with_strict_names(&text);
             let lines = match is_write {
                 true => execute(&db, &text).await,
-                false => db.read(move |db| query(db, &text)).await,
+                false => read(&db, file, text, timeout.unwrap_or(QUERY_TIMEOUT)).await,
             };
             lines.map_err(|error| SqlFailure {
                 may_have_happened: error.may_have_happened(),
@@ -35,46 +46,56 @@ pub(super) fn runner(db: &Database) -> RunSql {
     })
 }
 
+/// SQLite takes an unknown name in double quotes for a string, so a typo could match all rows.
+fn with_strict_names(text: &str) -> String {
+    syntax::in_backquotes(text, |name| {
+        // A name that contains either kind of quote would become another one.
+        let is_whole = text.substr_range(name).is_some_and(|at| {
+            !text[..at.start].ends_with("\"\"") && !text[at.end..].starts_with("\"\"")
+        });
+        is_whole && !name.contains('`')
+    })
+}
+
+async fn read(db: &Database, file: File, text: String, timeout: Duration) -> Result<String, Error> {
+    let began = Instant::now();
+    // This is dropped with the future when the operator leaves, which ends the query too.
+    let presence = Arc::new(());
+    let caller = Arc::downgrade(&presence);
+    let must_end = move || caller.strong_count() == 0 || began.elapsed() > timeout;
+    db.read(move |_| query::run(&file, &text, must_end)).await
+}
+
 /// Returns a line for each statement.
 async fn execute(db: &Database, text: &str) -> Result<String, Error> {
-    let statements = Vec::from_iter(syntax::statements(text).map(|it| sql(it.sql, ())));
+    let all = Vec::from_iter(syntax::statements(text).map(|it| it.sql));
+    let statements = match &all[..] {
+        [first, within @ .., last]
+            if boundary(first) == Some("begin")
+                && matches!(boundary(last), Some("commit" | "end")) =>
+        {
+            within
+        }
+        all => all,
+    };
+
     if statements.is_empty() {
         return Err(failure(ffi::SQLITE_MISUSE, "this text has no statement").into());
     }
+    if statements.iter().any(|it| boundary(it).is_some()) {
+        let why =
+            "the statements are one transaction, so BEGIN and COMMIT can only enclose them all";
+        return Err(failure(ffi::SQLITE_MISUSE, why).into());
+    }
 
-    let outcomes = db.transaction(statements).await?;
+    let outcomes = db.transaction(Vec::from_iter(statements.iter().map(|it| sql(it, ())))).await?;
     Ok(outcomes.iter().map(|outcome| of_outcome(outcome).to_string() + "\n").collect())
 }
 
-/// Returns a line for each row, with the columns in their order.
-fn query(db: &Connection, text: &str) -> rusqlite::Result<String> {
-    // Others could change the connection, which later reads of the service use.
-    let mut all = syntax::statements(text);
-    let is_query = |sql: &str| matches!(syntax::verb(sql).as_str(), "select" | "values" | "with");
-    let Some(only) = all.next().filter(|it| is_query(it.sql) && all.next().is_none()) else {
-        return Err(failure(ffi::SQLITE_MISUSE, "give one SELECT; `execute` changes rows"));
-    };
-
-    let mut statement = db.prepare(only.sql)?;
-    let mut names = Vec::new();
-    for column in 0..statement.column_count() {
-        names.push(json!(statement.column_name(column)?));
-    }
-
-    let mut lines = String::new();
-    let mut rows = statement.query([])?;
-    while let Some(row) = rows.next()? {
-        for (column, name) in names.iter().enumerate() {
-            let value = row.get_ref(column)?;
-            if lines.len() as u64 + limits::size(value) > OUTPUT_BYTES_MAX {
-                let why =
-                    "the rows exceed 3 MiB; add a LIMIT, or query an `export` of the database";
-                return Err(failure(ffi::SQLITE_TOOBIG, why));
-            }
-            let before = if column == 0 { '{' } else { ',' };
-            lines += &format!("{before}{name}:{}", of_value(value));
-        }
-        lines += "}\n";
-    }
-    Ok(lines)
+/// Returns the first word of a statement that does nothing but begin or end a transaction.
+fn boundary(statement: &str) -> Option<&'static str> {
+    let mut words = syntax::words(statement);
+    let first = words.next()?;
+    let found = BOUNDARIES.into_iter().find(|it| *it == first)?;
+    words.all(|word| BOUNDARY_WORDS.contains(&word.as_str())).then_some(found)
 }

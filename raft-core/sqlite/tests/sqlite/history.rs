@@ -92,7 +92,7 @@ fn a_member_that_receives_another_history_reports_it_and_proposes_no_migration()
 }
 
 #[test]
-fn the_import_of_a_former_member_checks_its_hashes_and_that_of_a_plain_database_has_none() {
+fn the_import_of_a_former_member_checks_its_hashes_and_an_export_has_none() {
     let member = released(migration);
     let [plain, backup, other] = ["plain.db", "backup", "other"].map(|name| member.beside(name));
     assert_fails(Store::<Edited>::import(&member.path, 2, &backup), "migration 2 of this build");

@@ -49,7 +49,50 @@ fn an_import_checks_the_number_that_it_is_given() {
     let titled = format!("{NOTES}; {TITLES}");
     assert_refused::<Notes>(NOTES, 2, "it lacks the column notes.title");
     assert_refused::<Notes>(&titled, 3, "it still has the table drafts");
-    assert_refused::<Notes>(&titled, 1, "migration 2 has failed: duplicate column name");
+    assert_refused::<Notes>(&titled, 1, "the column notes.title, which migration 2 creates");
+}
+
+const PRICES: &str = "CREATE TABLE prices (amount)";
+const CENTS: &str = "CREATE INDEX IF NOT EXISTS by_amount ON prices (amount);
+    UPDATE prices SET amount = amount * 100";
+
+service!(Prices, &[PRICES, CENTS]);
+service!(Dated, &["CREATE TABLE prices (amount); PRAGMA user_version = 20240131"]);
+
+#[test]
+fn an_import_refuses_a_number_that_the_file_contradicts_unless_it_is_trusted() {
+    for (more, sign) in [
+        (CENTS, "it has the index by_amount, which migration 2 creates"),
+        ("PRAGMA user_version = 2", "its user_version is 2"),
+    ] {
+        let sql = format!("{PRICES}; {more}");
+        assert_refused::<Prices>(&sql, 1, sign);
+        assert_refused::<Prices>(&sql, 1, "--trust-number, or call `import_trusting_number`");
+
+        let directory = tempfile::tempdir().unwrap();
+        let [source, backup] = ["source.db", "backup"].map(|name| directory.path().join(name));
+        plain(&source, &sql);
+        assert_fails(Store::<Prices>::import_trusting_number(&source, 3, &backup), "has only 2");
+        Store::<Prices>::import_trusting_number(&source, 1, &backup).unwrap();
+    }
+}
+
+#[test]
+fn a_user_version_passes_if_it_is_the_number_or_the_migrations_have_set_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    plain(&path("counted.db"), &format!("{PRICES}; PRAGMA user_version = 1"));
+    Store::<Prices>::import(path("counted.db"), 1, path("counted.backup")).unwrap();
+    plain(&path("dated.db"), Dated::MIGRATIONS[0]);
+    Store::<Dated>::import(path("dated.db"), 1, path("dated.backup")).unwrap();
+}
+
+#[test]
+fn an_import_says_how_to_load_a_dump() {
+    let directory = tempfile::tempdir().unwrap();
+    let [dump, backup] = ["dump.sql", "backup"].map(|name| directory.path().join(name));
+    fs::write(&dump, format!("BEGIN TRANSACTION;\n{PRICES};\nCOMMIT;\n")).unwrap();
+    assert_fails(Store::<Prices>::import(dump, 1, backup), "sqlite3 NEW.db < DUMP.sql");
 }
 
 #[test]
@@ -117,10 +160,10 @@ fn a_connect_that_asks_for_a_wal_neither_fails_an_import_nor_changes_its_source(
     assert!(fs::read(&source).unwrap() == before);
 }
 
-service!(Reworded, &["-- The first had the notes.", "-- The second had the titles.", TIDYING]);
+service!(Inserted, &[NOTES, PRICES, TITLES, TIDYING]);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_gets_the_migrations_that_it_lacks_and_only_those_have_a_hash() {
+async fn an_import_gets_the_migrations_that_it_lacks_and_the_hashes_of_those_that_it_has_had() {
     let site = Site::of(1);
     let source = site.path("source.db");
     plain(&source, &format!("{NOTES}; {TITLES}; INSERT INTO notes VALUES ('a', 'A')"));
@@ -130,5 +173,6 @@ async fn an_import_gets_the_migrations_that_it_lacks_and_only_those_have_a_hash(
     assert_eq!(node.migrations(), 3);
     assert_eq!(ask(&node, "SELECT * FROM notes").await, "a|A");
     node.node().shutdown().await.unwrap();
-    Store::<Reworded>::open(site.path("1.db")).unwrap();
+    assert_fails(Store::<Inserted>::open(site.path("1.db")), "migration 2 of this build is not");
+    Store::<Notes>::open(site.path("1.db")).unwrap();
 }

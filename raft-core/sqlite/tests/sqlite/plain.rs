@@ -87,7 +87,7 @@ fn neither_an_import_nor_a_start_changes_a_plain_database() {
     let before = fs::read(&source).unwrap();
 
     assert_fails(Store::<Script>::import(&source, 41, &backup), "has only 40");
-    Store::<Script>::import(&source, 1, &backup).unwrap();
+    Store::<Script>::import_trusting_number(&source, 1, &backup).unwrap();
     assert!(matches!(Store::<Script>::open(&source), Err(Error::Unreplicated)));
     assert!(fs::read(&source).unwrap() == before);
     assert_eq!(fs::read_dir(&directory).unwrap().count(), 2);
@@ -211,7 +211,7 @@ fn virtual_tables_are_restored_and_exported_in_defensive_mode() {
     let exported = member.beside("exported.db");
     Store::<Defensive>::export(&restored.path, &exported).unwrap();
     assert_eq!(content(&exported), content(&member.path));
-    Store::<Defensive>::import(&exported, 1, member.beside("backup")).unwrap();
+    Store::<Defensive>::import_trusting_number(&exported, 1, member.beside("backup")).unwrap();
 }
 
 #[test]

@@ -85,6 +85,11 @@ impl<R: Read> BackupReader<R> {
                 "is encrypted; decrypt it with `age --decrypt` first",
             ));
         }
+        if front.starts_with(b"SQLite format 3\0") {
+            let why =
+                "is an SQLite database; turn it into a backup with the command `import` first";
+            return Err(OfflineError::refused(path, why));
+        }
         if magic != MAGIC {
             return Err(reader.damaged(0, "it is not a backup file"));
         }

@@ -97,6 +97,17 @@ fn an_operator_reads_and_writes_through_the_running_node() {
         ("query", "SELECT 1; DELETE FROM postings", "give one SELECT"),
         ("query", "SELECT * FROM posting", "no such table: posting"),
         ("query", "SELECT zeroblob(4000000)", "add a LIMIT"),
+        ("query", "SELEC 1", "near \"SELEC\": syntax error"),
+        ("query", "SELECT \"acount\" FROM postings", "no such column: acount"),
+        ("query", "PRAGMA hard_heap_limit = 1", "only reads"),
+        ("query", "EXPLAIN PRAGMA hard_heap_limit = 1", "only reads"),
+        ("query", "PRAGMA wal_checkpoint", "only reads"),
+        ("query", "PRAGMA tabel_list", "no such pragma"),
+        ("query", "VACUUM INTO 'copy.db'", "only reads"),
+        ("execute", "DELETE FROM postings WHERE \"acount\" != 'ada'", "no such column: acount"),
+        ("execute", "BEGIN; DELETE FROM postings", "can only enclose"),
+        ("execute", "BEGIN; DELETE FROM postings; ROLLBACK", "can only enclose"),
+        ("execute", "fix.sql", "use --file fix.sql"),
         ("execute", " ", "no statement"),
         ("execute", "DROP TABLE postings", "in a migration"),
         ("execute", "DELETE FROM postings; DELETE postings", "statement 1: near"),
@@ -109,6 +120,57 @@ fn an_operator_reads_and_writes_through_the_running_node() {
 
     assert!(node.terminate().success());
     assert!(node.log().contains("execute") && !node.log().contains("secret"), "{}", node.log());
+}
+
+#[test]
+fn a_query_explains_checks_numbers_repeated_names_and_ends_at_its_timeout() {
+    let site = Site::new();
+    let _node = site.start();
+    for verb in ["SELECT *", "DELETE"] {
+        let explain = format!("EXPLAIN QUERY PLAN {verb} FROM postings WHERE account = 'ada'");
+        assert!(site.ends(&["query", &explain], 0).contains("SEARCH postings"));
+    }
+    assert_eq!(site.lines(&["query", "PRAGMA table_info(postings)"])[1]["name"], "account");
+    assert_eq!(
+        site.lines(&["query", "PRAGMA integrity_check"]),
+        [json!({"integrity_check": "ok"})]
+    );
+    assert_eq!(site.lines(&["query", "PRAGMA journal_mode"]), [json!({"journal_mode": "wal"})]);
+
+    let names = r#"SELECT 1 a, 2 a, 3 "a:1", 4 "b""c", 5 "d`e""#;
+    let row = json!({"a": 1, "a:1": 2, "a:1:1": 3, "b\"c": 4, "d`e": 5});
+    assert_eq!(site.lines(&["query", names]), [row]);
+
+    let endless = "WITH RECURSIVE r AS (SELECT 1 UNION ALL SELECT 1 FROM r) SELECT count(*) FROM r";
+    site.fails(&["query", endless, "--timeout", "2s"], 1, "raise --timeout");
+}
+
+#[test]
+fn sql_is_read_from_files_and_standard_input_as_people_save_it() {
+    let site = Site::new();
+    let _node = site.start();
+    let file = site.directory.path().join("fix.sql");
+    let script = "-- A gift.\nBEGIN IMMEDIATE;\nINSERT INTO postings
+        VALUES (hex(randomblob(8)), 'zoë', 5);\nCOMMIT;\n";
+    let marked = format!("\u{feff}{}", script.replace('\n', "\r\n"));
+    let wide = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+
+    for bytes in [script.into(), script.replace('\n', "\r").into_bytes(), marked.into(), wide] {
+        std::fs::write::<_, Vec<u8>>(&file, bytes).unwrap();
+        let effect = site.lines(&["execute", "--file", "fix.sql", "--timeout", "10min"]);
+        assert_eq!(effect, [json!({"changed": 1, "rows": []})]);
+
+        let mut piped = site.command(&["cluster", "execute", "-"]);
+        let output = piped.stdin(std::fs::File::open(&file).unwrap()).output().unwrap();
+        assert!(output.status.success(), "{}", shown(&output));
+    }
+
+    std::fs::write(&file, "DELETE FROM postings \0 WHERE amount = 0").unwrap();
+    site.fails(&["execute", "--file", "fix.sql"], 1, "NUL");
+    site.fails(&["execute"], 2, "required");
+    site.fails(&["execute", "SELECT 1", "--file", "fix.sql"], 2, "cannot be used with");
+    std::fs::write(&file, "SELECT count(*) n FROM postings WHERE account = 'zoë';\r\n").unwrap();
+    assert_eq!(site.lines(&["query", "--file", "fix.sql"]), [json!({"n": 8})]);
 }
 
 #[test]
@@ -160,6 +222,8 @@ fn a_backup_passes_its_trial_and_an_export_can_be_imported() {
     other.fails(&["import", plain, "plain.backup"], 2, "--migrations");
     other.fails(&["import", plain, "plain.backup", "--migrations", "3"], 1, "has only 2");
     other.fails(&["import", plain, "a.age", "--migrations", "2"], 1, "would not be encrypted");
+    other.fails(&["restore", plain, "--dev"], 1, "the command `import`");
+    other.fails(&["import", plain, "plain.backup", "--migrations", "1"], 1, "--trust-number");
     other.ends(&["import", plain, "plain.backup", "--migrations", "2"], 0);
     other.ends(&["restore", "plain.backup", "--dev"], 0);
     let _restored = other.start();
