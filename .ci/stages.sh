@@ -568,7 +568,10 @@ stage_host() {
 stage_sqlite() {
   need_compiler
   need_sqlite
-  run_ignored sqlite
+  need_namespaces
+  need ip iproute2
+  need nft nftables
+  run_ignored sqlite unshare --mount
   raft-core/sqlite/test-versions.sh
 }
 

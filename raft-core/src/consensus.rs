@@ -22,6 +22,7 @@
 //! - `divergence.rs`: the checks that find replicas which differ.
 //! - `time.rs`: log time.
 //! - `peers.rs`: what this node has heard from the other members.
+//! - `stores.rs`: the room of their stores, and the terms of a turn.
 //! - `guards.rs`: the fence, the hold, and other reasons not to serve or vote.
 //!
 //! When a leader is lost, openraft elects another one, with the timeouts in
@@ -52,6 +53,7 @@ pub(crate) mod sessions;
 mod snapshot;
 pub(crate) mod start;
 mod status;
+mod stores;
 pub(crate) mod time;
 
 #[cfg(test)]
@@ -88,6 +90,7 @@ use crate::consensus::machine::worker::Machine;
 use crate::consensus::membership::change::ChangeLock;
 use crate::consensus::peers::catch_up::CatchUp;
 use crate::consensus::peers::leader_contact::LeaderContact;
+use crate::consensus::peers::stores::Stores;
 use crate::consensus::peers::tracker::{FollowerProgress, ProgressTracker};
 use crate::consensus::replication::append_in::InboundCalls;
 use crate::consensus::replication::network::Network;
@@ -172,6 +175,7 @@ pub(crate) struct Engine {
     clock: Arc<LogClock>,
     clocks: Arc<MemberClocks>,
     followers: Arc<ProgressTracker>,
+    stores: Arc<Stores>,
     stamps: Arc<StampSignals>,
     serving: Arc<Serving>,
     quiet_term: Arc<AtomicU64>,
@@ -330,6 +334,7 @@ impl Engine {
             clock: parts.clock,
             clocks,
             followers,
+            stores: Arc::default(),
             stamps: Arc::default(),
             serving: Arc::default(),
             quiet_term,

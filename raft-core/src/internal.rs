@@ -5,14 +5,29 @@ pub use crate::consensus::start::imported::IMPORT_MARK;
 pub use crate::consensus::start::recovery::{applied_in, version_in};
 pub use crate::node::NodeInternals;
 pub use crate::node::program::checksum as program_checksum;
+pub use crate::node::turns::{Marks, Once, Turn};
 pub use crate::runtime::applying::outside_apply;
+use crate::state_machine::Entry;
 pub use crate::state_machine::MachineInternals;
 pub use crate::storage::offline::plain_text::{BACKUP_RECIPIENTS, check_plain_name};
 pub use crate::typed::protocol::types_of;
 pub use crate::typed::queries::answer_with;
 pub use crate::types::level::Level;
 pub use crate::types::obstacle::{MIGRATION_TASK, Obstacle};
+pub use crate::types::store_link::{Circumstances, DiskSpace, Room, StoreLink, TableSum};
 pub use crate::types::typed_support::{ConcurrentQueries, TypedSupport};
+
+/// Returns what the log says about an entry beyond its public fields.
+#[must_use]
+pub fn circumstances(entry: &Entry) -> Circumstances {
+    entry.circumstances
+}
+
+/// Changes that, for a test.
+#[must_use]
+pub fn in_circumstances(entry: Entry, circumstances: Circumstances) -> Entry {
+    Entry { circumstances, ..entry }
+}
 
 /// What is in a backup, and which cluster it comes from.
 pub mod contents {

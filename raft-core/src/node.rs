@@ -17,6 +17,8 @@
 
 pub(crate) mod backup;
 mod bootstrap;
+mod compare;
+mod comparisons;
 mod disk_at_start;
 pub(crate) mod environment;
 mod formation;
@@ -46,6 +48,7 @@ mod start;
 mod stop;
 pub(crate) mod storage;
 mod strict_mode;
+pub(crate) mod turns;
 
 #[cfg(test)]
 mod tests;
@@ -293,6 +296,7 @@ impl Node {
             status: &self.status(),
             metrics: &running.observer.metrics,
             low_disk: &running.observer.low_disk,
+            store: running.observer.store.get().map(|store| &**store),
             task_errors: &running.observer.task_errors,
             log: running.log.stats(),
             time_gap_ms: self.log_time().map_or(0, |time| time.gap_ms),

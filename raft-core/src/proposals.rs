@@ -4,6 +4,7 @@
 //! - `streams.rs`: streams of commands to leaders on other nodes.
 //! - `proposer.rs`: checks and limits on the leader, before a command goes to consensus.
 //! - `line.rs`: the commands that wait on an overloaded leader, outside the log.
+//! - `level.rs`: lets the present level begin before a command that may need it.
 //! - `key_limits.rs`: keeps the leader's limits of keys from replacing an operator's.
 //!
 //! When the leader is lost, `forward.rs` sends a command again if it was certainly not proposed.
@@ -17,6 +18,7 @@
 pub(crate) mod forward;
 pub(crate) mod founding;
 pub(crate) mod key_limits;
+mod level;
 pub(crate) mod line;
 pub(crate) mod proposer;
 pub(crate) mod streams;

@@ -10,12 +10,15 @@ use raft_core_wire::codec::Undecodable;
 use raft_core_wire::member::ClusterId;
 use raft_core_wire::position::Position;
 use raft_core_wire::schema::{QueryTypes, SchemaChange, Subject, Types};
+use tokio::sync::oneshot;
 
 use crate::runtime::applying::{ApplyPanic, applying_one};
 use crate::runtime::running_commands::Commands;
 use crate::runtime::task_errors::TaskErrors;
+use crate::types::level::Level;
 use crate::types::obstacle::Obstacle;
 pub use crate::types::store_disk::StoreDisk;
+use crate::types::store_link::{Circumstances, StoreLink, TableSum};
 use crate::types::timers::WakeUp;
 pub use crate::types::typed_support::FreesSpace;
 use crate::types::typed_support::TypedSupport;
@@ -213,8 +216,26 @@ pub trait MachineInternals {
     /// Receives the place for failures that do not stop the node. Called once, before the start.
     fn report_to(&mut self, _errors: TaskErrors) {}
 
-    /// Runs the pending migrations, undoes them, and returns why they must not enter the log.
-    fn rehearse(&mut self) -> Option<Obstacle> {
+    /// Returns whether the store takes the link. Called once, before any entry is applied. An error
+    /// refuses the start.
+    fn link_to(&mut self, _link: Arc<StoreLink>) -> Result<bool, MachineError> {
+        Ok(false)
+    }
+
+    /// Runs the pending migrations by the rules of a level, undoes them, and returns why they must
+    /// not enter the log.
+    fn rehearse(&mut self, _level: Level) -> Option<Obstacle> {
+        None
+    }
+
+    /// Returns a checksum of what each entry of the last `apply` has stored, or 0 in place of one.
+    /// Members compare them as they do replies.
+    fn effects(&mut self) -> Vec<u32> {
+        Vec::new()
+    }
+
+    /// Begins to sum all rows as they are now, on another thread, and gives up any earlier sum.
+    fn sum_rows(&mut self) -> Option<oneshot::Receiver<Vec<TableSum>>> {
         None
     }
 
@@ -310,6 +331,7 @@ pub struct Entry {
     /// Whether the leader could decode the command; `None` if it did not try.
     pub(crate) decodable: Option<bool>,
     pub(crate) enables_strict_mode: bool,
+    pub(crate) circumstances: Circumstances,
 }
 
 impl Entry {
@@ -323,6 +345,11 @@ impl Entry {
             payload,
             decodable: None,
             enables_strict_mode: false,
+            circumstances: Circumstances {
+                level: Level::PRESENT,
+                date_unix_ms: time_unix_ms,
+                has_mixed_builds: false,
+            },
         }
     }
 

@@ -36,6 +36,7 @@ pub(crate) mod rejection;
 pub(crate) mod release;
 pub(crate) mod status;
 pub(crate) mod store_disk;
+pub(crate) mod store_link;
 pub(crate) mod strict_mode;
 pub(crate) mod timers;
 pub(crate) mod typed_support;

@@ -53,6 +53,8 @@ pub use read_only::ReadOnlyDisk;
 pub use real::RealDisk;
 pub use replacement::Replacement;
 pub use stream::{FileReader, FileWriter};
+#[cfg(feature = "sysinfo")]
+pub(crate) use system::data_limit;
 pub use system::time_suspended;
 pub use traits::{Disk, DiskEntry, DiskFile, DiskLock, Space, read_full};
 pub use whole::{exists, read, remove, remove_unsynced, replace, replace_unsynced};

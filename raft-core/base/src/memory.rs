@@ -2,6 +2,8 @@
 
 use sysinfo::{CGroupLimits, ProcessRefreshKind, ProcessesToUpdate, System, get_current_pid};
 
+use crate::disk::data_limit;
+
 /// The memory that this process may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Memory {
@@ -40,6 +42,12 @@ impl Memory {
             available_bytes: room.min(self.available_bytes),
         }
     }
+}
+
+/// Returns the most that this process can allocate, as far as the system tells. Blocks.
+#[must_use]
+pub fn usable_bytes() -> Option<u64> {
+    Memory::read().map(|memory| memory.total_bytes).into_iter().chain(data_limit()).min()
 }
 
 /// Returns the limits of this process's control group and those above it, if one has any.

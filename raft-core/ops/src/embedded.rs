@@ -9,6 +9,7 @@
 mod admin;
 pub mod apart;
 pub mod commands;
+mod comparison;
 #[warn(missing_docs)]
 pub(crate) mod error;
 pub mod flags;

@@ -3,7 +3,7 @@
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 
 /// Tables that tell of a node's history or build.
-const LOCAL_TABLES: [&str; 3] = ["dbstat", "sqlite_dbpage", "sqlite_stmt"];
+pub(crate) const LOCAL_TABLES: [&str; 3] = ["dbstat", "sqlite_dbpage", "sqlite_stmt"];
 
 /// Pragmas that set nothing. `ALTER TABLE`, FTS and R-trees run the last three themselves.
 const PRAGMAS: [&str; 6] =
@@ -21,6 +21,8 @@ pub(crate) enum Author {
     Command,
     /// A command that carries its SQL.
     Statements,
+    /// Such a command that has been tried, and so is known to end.
+    Tried,
     /// A migration that 0.1.4 has logged. What it was denied must stay denied in every replay.
     OldMigration,
     Script,

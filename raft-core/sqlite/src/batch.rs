@@ -2,15 +2,28 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
+use raft_core::state_machine::{Entry, MachineError};
 use raft_core::{Context, Position};
 use rusqlite::{ErrorCode, Result, Transaction, ffi};
 
 use crate::authorizer::Author;
-use crate::error::{Failure, Rejected, deterministic_code, failure};
+use crate::changes::Notes;
+use crate::error::{Error, Failure, Rejected, deterministic_code, failure};
 use crate::guards::Guards;
-use crate::machine::{Input, Kind, Migration, Seed, SqliteMachine};
-use crate::state::{self, Migrated};
-use crate::{inspection, migration, schema, syntax};
+use crate::machine::{Definition, Input, Kind, Migration, Seed, SqliteMachine};
+use crate::state::Migrated;
+use crate::terms::{Occasion, Terms};
+use crate::{migration, schema};
+
+/// Applies one entry to a batch, and returns its reply. An error stops the node.
+pub(crate) type Apply = fn(&mut Batch<'_>, &Entry, Explain<'_>) -> Result<Bytes, MachineError>;
+
+/// Adds the cure to such an error.
+pub(crate) type Explain<'a> = &'a dyn Fn(Error) -> Error;
+
+/// The position of an entry, and the number of a write within it.
+type Place = (Position, usize);
 
 /// Number of pages that no batch can add in memory, and that only a lowered `max_page_count` lacks.
 const AMPLE_PAGES: i64 = 1 << 28;
@@ -20,10 +33,14 @@ const AMPLE_PAGES: i64 = 1 << 28;
 pub(crate) struct Findings {
     /// Whether SQLite may write to the disk before the commit, as large migrations need.
     pub(crate) spills: bool,
-    /// The entries that further attempts leave out.
-    left_out: BTreeMap<Position, Rejected>,
-    /// The entries that have hidden the cause of a rollback once.
-    doubted: BTreeSet<Position>,
+    /// Whether it may not, because an attempt has to show what "full" has meant.
+    pub(crate) doubts_full: bool,
+    /// Whether an attempt has studied the schema, which its rollback would undo.
+    pub(crate) has_studied: bool,
+    /// The writes that further attempts leave out.
+    left_out: BTreeMap<Place, Rejected>,
+    /// Those that have hidden the cause of a rollback once.
+    doubted: BTreeSet<Place>,
     /// Why commands were rejected.
     pub(crate) texts: BTreeMap<Position, String>,
     /// Why a migration was rejected.
@@ -36,12 +53,26 @@ impl Findings {
     }
 }
 
+/// What the kept commands of an attempt have done.
+#[derive(Default)]
+pub(crate) struct Harvest {
+    /// A checksum of what each entry has stored.
+    pub(crate) effects: Vec<u32>,
+    /// Present while somebody follows the changes.
+    pub(crate) notes: Option<Notes>,
+    /// Whether one was without a limit, and so may have filled the WAL.
+    pub(crate) is_large: bool,
+}
+
 pub(crate) struct Batch<'a> {
     /// If it has ended after an entry, the batch must be repeated.
     pub(crate) db: Transaction<'a>,
     pub(crate) guards: &'a Guards,
+    pub(crate) build: Definition,
     pub(crate) migrated: Migrated,
     pub(crate) findings: &'a mut Findings,
+    pub(crate) harvest: Harvest,
+    pub(crate) is_rehearsal: bool,
 }
 
 impl Batch<'_> {
@@ -49,48 +80,61 @@ impl Batch<'_> {
     pub(crate) fn apply<M: SqliteMachine>(
         &mut self,
         Input(kind): Input<M::Command>,
-        at: &Context,
+        at: &Occasion,
     ) -> Result<Result<M::Reply, Rejected>> {
-        if let Some(reason) = self.findings.left_out.get(&at.position) {
-            return Ok(Err(*reason));
+        match kind {
+            Kind::Command(command) => self.command::<M>(command, None, at),
+            Kind::Seeded(seed, command) => self.command::<M>(command, Some(seed), at),
+            Kind::Migration(old) => self.migrate(Author::OldMigration, &old, at).map(Err),
+            Kind::Script(script) => self.migrate(Author::Script, &script, at).map(Err),
         }
-        let (seed, command) = match kind {
-            Kind::Command(command) => (None, command),
-            Kind::Seeded(seed, command) => (Some(seed), command),
-            Kind::Migration(old) => return self.migrate(Author::OldMigration, &old, at).map(Err),
-            Kind::Script(script) => return self.migrate(Author::Script, &script, at).map(Err),
-        };
+    }
+
+    fn command<M: SqliteMachine>(
+        &mut self,
+        command: M::Command,
+        seed: Option<Seed>,
+        at: &Occasion,
+    ) -> Result<Result<M::Reply, Rejected>> {
         if at.version.max(1) > self.migrated.number {
             return Ok(Err(Rejected::NotMigrated));
         }
 
-        let author = self.guards.commands;
-        // A command that carries its SQL runs on any schema, and is told which one that is.
-        let version = if author == Author::Statements { self.migrated.number } else { at.version };
-        let context = Context::new(at.position, at.time_unix_ms, version);
-        let outcome = self.undoable(author, at, seed, |it| {
-            let reply = it.guards.around(author, || M::apply(&it.db, command, &context))?;
-            it.check_command().map(|()| reply)
-        })?;
-        self.guards.end_command(&self.db)?;
-        Ok(outcome)
+        let mut terms = at.terms(Author::Command, seed);
+        terms.is_utc = terms.has_new_rules() && self.build.runs_in_utc;
+        let context = Context::new(at.position, at.time_unix_ms, at.version);
+        self.write(0, terms, |it| {
+            let reply =
+                it.guards.around(Author::Command, || M::apply(&it.db, command, &context))?;
+            it.guards.check_command(&it.db).map(|()| reply)
+        })
     }
 
-    fn check_command(&self) -> Result<()> {
-        let watch = self.guards.watch();
-        let has_autoincrement = watch.traits.has_autoincrement;
-        let has_virtual_tables = !watch.traits.virtual_tables.is_empty();
-        drop(watch);
+    /// Runs the `nth` write of an entry, and undoes it if it fails.
+    pub(crate) fn write<T>(
+        &mut self,
+        nth: usize,
+        mut terms: Terms,
+        work: impl FnOnce(&Self) -> Result<T>,
+    ) -> Result<Result<T, Rejected>> {
+        terms.takes_notes = self.harvest.notes.is_some();
+        let outcome = self.undoable(nth, terms, work)?;
+        self.findings.has_studied |= self.guards.watch().has_analyzed;
+        self.guards.end_command(&self.db)?;
 
-        // FTS writes at the next savepoint, and that must be able to fail this command.
-        if has_virtual_tables {
-            self.execute("SAVEPOINT _raft_end")?;
+        let mut watch = self.guards.watch();
+        let notes = watch.tally.notes.take().filter(|_| outcome.is_ok());
+        if let Some((all, notes)) = self.harvest.notes.as_mut().zip(notes) {
+            all.append(notes);
         }
-        // An ignored insert advances the sequence too, and no hook sees it.
-        if has_autoincrement && inspection::has_exhausted_sequence(&self.db)? {
-            return Err(self.guards.refuse(Rejected::HighestRowId));
+        // Members of 0.2.0 have no such checksum to compare.
+        if outcome.is_ok()
+            && watch.terms.has_new_rules()
+            && let Some(effect) = self.harvest.effects.last_mut()
+        {
+            *effect = effect.rotate_left(1) ^ watch.tally.checksum();
         }
-        Ok(())
+        Ok(outcome)
     }
 
     /// Returns [`Rejected::Migrated`] if the database has the migration afterwards.
@@ -98,7 +142,7 @@ impl Batch<'_> {
         &mut self,
         author: Author,
         migration: &Migration,
-        at: &Context,
+        at: &Occasion,
     ) -> Result<Rejected> {
         let &Migration { number, is_last, seed, ref sql } = migration;
         // Only the version shows that all voters know this migration.
@@ -113,9 +157,14 @@ impl Batch<'_> {
         // It may exhaust a sequence that it has created itself.
         self.guards.watch().traits.has_autoincrement |=
             sql.to_ascii_lowercase().contains("autoincrement");
+        let mut terms = at.terms(author, Some(seed));
+        // The rehearsals have kept it out of the log unless the members run in UTC.
+        terms.is_utc = terms.has_new_rules() && (!self.is_rehearsal || self.build.is_utc());
+        terms.is_rehearsal = self.is_rehearsal;
+        self.harvest.is_large = true;
+
         let run = if author == Author::Script { migration::run } else { migration::run_old };
-        let outcome =
-            self.undoable(author, at, Some(seed), |it| run(&it.db, it.guards, migration))?;
+        let outcome = self.undoable(0, terms, |it| run(&it.db, it.guards, migration))?;
         self.guards.study(&self.db)?;
         if let Err(reason) = outcome {
             // Without a text, the failure is in doubt, and the next attempt may succeed.
@@ -131,14 +180,15 @@ impl Batch<'_> {
 
     fn undoable<T>(
         &mut self,
-        author: Author,
-        at: &Context,
-        seed: Option<Seed>,
+        nth: usize,
+        terms: Terms,
         work: impl FnOnce(&Self) -> Result<T>,
     ) -> Result<Result<T, Rejected>> {
-        self.execute("SAVEPOINT _raft")?;
-        self.execute(state::RESET_COUNTERS)?;
-        self.guards.begin(at, seed);
+        let place = (terms.position, nth);
+        if let Some(reason) = self.findings.left_out.get(&place) {
+            return Ok(Err(*reason));
+        }
+        self.guards.begin(&self.db, terms)?;
         let result = work(self);
 
         let broken = self.guards.watch().broken;
@@ -147,14 +197,15 @@ impl Batch<'_> {
             (Ok(_), Some(reason)) => failure(ffi::SQLITE_ERROR, reason),
             (Err(error), _) => error,
         };
-        self.reject(author, at.position, error).map(Err)
+        self.reject(place, error).map(Err)
     }
 
     /// Undoes an entry and returns the reason, or returns an error that is this node's own.
-    fn reject(&mut self, author: Author, at: Position, error: rusqlite::Error) -> Result<Rejected> {
+    fn reject(&mut self, at: Place, error: rusqlite::Error) -> Result<Rejected> {
         let watch = self.guards.watch();
         let (broken, is_rolled_back) = (watch.broken, watch.is_rolled_back);
         let may_exhaust = watch.traits.has_autoincrement;
+        let Terms { author, keeps_codes, .. } = watch.terms;
         drop(watch);
 
         // SQLite also says "full" when an AUTOINCREMENT has no next value. Only an attempt that
@@ -165,6 +216,7 @@ impl Batch<'_> {
             (Some(reason @ Rejected::HighestRowId), None) if is_full => (reason, true),
             (_, None) if is_full && may_exhaust && self.has_ample_pages()? => {
                 let has_spilled = std::mem::take(&mut self.findings.spills);
+                self.findings.doubts_full |= has_spilled;
                 // "Full" itself may roll back.
                 let earlier = broken.filter(|it| *it != Rejected::RolledBack);
                 (earlier.unwrap_or(Rejected::HighestRowId), !has_spilled)
@@ -180,13 +232,14 @@ impl Batch<'_> {
                 if !is_certain && author == Author::Command {
                     self.findings.spills = false;
                 }
+                let broken = broken.filter(|it| !(keeps_codes && *it == Rejected::RolledBack));
                 (broken.unwrap_or(Rejected::Sqlite(code)), is_certain)
             }
         };
 
         if is_certain {
-            let text = self.explain(if is_full { reason.to_string() } else { error.to_string() });
-            self.findings.texts.insert(at, text);
+            let text = if is_full { reason.to_string() } else { error.to_string() };
+            self.findings.texts.insert(at.0, self.guards.explain(text));
             self.findings.left_out.insert(at, reason);
         }
         if is_certain && !is_rolled_back {
@@ -196,17 +249,6 @@ impl Batch<'_> {
             self.execute("ROLLBACK")?;
         }
         Ok(reason)
-    }
-
-    /// Adds what SQLite's own text leaves out: what was denied, and which statement has failed.
-    fn explain(&self, error: String) -> String {
-        let mut watch = self.guards.watch();
-        let text =
-            watch.denied.take().map_or(error, |denied| format!("{denied} cannot be replicated"));
-        match watch.place.take() {
-            Some(place) => format!("{}, in {place}", syntax::shortened(&text)),
-            None => text,
-        }
     }
 
     fn has_ample_pages(&self) -> Result<bool> {

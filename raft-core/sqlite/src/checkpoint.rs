@@ -50,9 +50,10 @@ pub(crate) fn restart(writer: &Connection, bytes: u64, patience: Duration) -> Re
     complete(writer, "PRAGMA wal_checkpoint(RESTART)", patience)
 }
 
-/// Copies the whole WAL and empties its file. Returns `false` if a reader prevents that.
-pub(crate) fn truncate(writer: &Connection) -> Result<bool> {
-    complete(writer, "PRAGMA wal_checkpoint(TRUNCATE)", Duration::ZERO)
+/// Copies the whole WAL and empties its file. Returns `false` if a reader prevents that for longer
+/// than `patience`.
+pub(crate) fn truncate(writer: &Connection, patience: Duration) -> Result<bool> {
+    complete(writer, "PRAGMA wal_checkpoint(TRUNCATE)", patience)
 }
 
 /// Repeats the checkpoint instead of using SQLite's busy handler. That handler waits for the lock

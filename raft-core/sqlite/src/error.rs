@@ -33,8 +33,11 @@ pub enum Rejected {
     /// It called `random` or `randomblob`, but was not [seeded](crate::Input::seeded).
     #[error("it needs random values, so propose it with `Input::seeded`")]
     Unseeded,
-    /// It used the modifier `localtime` or `utc`.
-    #[error("'localtime' and 'utc' depend on each node's time zone")]
+    /// It used the modifier `localtime` or `utc`, in a service that does not run in UTC.
+    #[error(
+        "'localtime' and 'utc' work only in a service that runs in UTC; remove the modifier, or \
+         set TZ=UTC, and for a typed service `RUNS_IN_UTC`"
+    )]
     LocalTime,
     /// It passed "now" to a function that an index or a generated column also calls.
     #[error("'now' was passed to a function that an index or a generated column calls")]
@@ -90,7 +93,15 @@ pub enum Error {
     /// row that was asked for, or that row does not fit its type.
     #[error("the write was applied, but its row cannot be read: {0}")]
     UnreadableRow(rusqlite::Error),
-    /// A migration that the call needs was not applied in time. The call had no effect.
+    /// The call would take too long, or would not fit into the memory or the disks of a member. It
+    /// has had no effect. The text names the limit, and what to do instead.
+    #[error("{0}")]
+    Limit(String),
+    /// A [comparison](crate::SqliteNode::compare) has found rows that differ, or has not ended.
+    #[error("{0}")]
+    Comparison(String),
+    /// A migration that the call needs was not applied in time, or a member that still runs 0.2.0
+    /// could not apply it. The call had no effect.
     #[error("{0}")]
     NotMigrated(String),
     /// The proposal failed, and [may have been applied](CommandError::may_have_happened).
@@ -118,6 +129,12 @@ impl Error {
         match self {
             Error::Rejected { reason: Rejected::Sqlite(code), .. } => Some(*code),
             Error::Rejected { reason: Rejected::RolledBack, .. } => Some(ffi::SQLITE_CONSTRAINT),
+            Error::Rejected { reason: Rejected::Forbidden, .. } => Some(ffi::SQLITE_AUTH),
+            Error::Rejected { reason: Rejected::HighestRowId, .. } => Some(ffi::SQLITE_FULL),
+            Error::Rejected { reason: Rejected::LocalTime | Rejected::IndexedTime, .. } => {
+                Some(ffi::SQLITE_ERROR)
+            }
+            Error::Limit(_) => Some(ffi::SQLITE_TOOBIG),
             Error::Sqlite(error) => extended_code(error),
             _ => None,
         }

@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use raft_core::Context;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::hooks::{Action, AuthAction, AuthContext, Authorization};
 use rusqlite::types::{Value, ValueRef};
@@ -13,17 +12,18 @@ use crate::authorizer::{self, Author};
 use crate::bindings::parameter;
 use crate::error::{Rejected, failure};
 use crate::inspection::{self, CLOCKS, Traits};
-use crate::limits::{self, Changes};
-use crate::machine::Seed;
 use crate::schema::{self, WRITE_GUARD};
-use crate::syntax::Statement;
+use crate::syntax::{self, Statement};
+use crate::tally::{self, Tally, Watched};
+use crate::terms::Terms;
+use crate::{additions, deferred, state};
 
 /// The functions behind the keywords, each with the one that computes it.
 const KEYWORDS: [(&str, &str); 3] =
     [("current_date", "date"), ("current_time", "time"), ("current_timestamp", "datetime")];
 
 /// Functions that tell of a node's history or build. The authorizer would miss them in a default.
-const LOCAL_FUNCTIONS: [&str; 6] = [
+pub(crate) const LOCAL_FUNCTIONS: [&str; 6] = [
     "total_changes",
     "sqlite_version",
     "sqlite_source_id",
@@ -38,10 +38,9 @@ const RANDOM_BYTES_MAX: usize = 1 << 20;
 /// What is known of the entry that is being applied.
 #[derive(Default)]
 pub(crate) struct Watch {
+    /// Whose statements run at this moment.
     author: Author,
-    time_unix_ms: u64,
-    /// Has hashed the seed and the position. Each draw adds a byte.
-    random: Option<Sha256>,
+    pub(crate) terms: Terms,
     /// The clocks that it has asked for "now".
     asked: Vec<&'static str>,
     /// The first rule that it has broken. This counts even if `apply` ignores the error.
@@ -55,17 +54,66 @@ pub(crate) struct Watch {
     /// Whether SQLite has ended the transaction of the whole batch.
     pub(crate) is_rolled_back: bool,
     pub(crate) traits: Traits,
-    changes: Changes,
+    watched: Vec<Watched>,
+    pub(crate) tally: Tally,
+    /// Number of the rows behind virtual tables that it has changed.
+    pub(crate) hidden_rows: u64,
+    /// Whether it has deferred all foreign keys by a pragma.
+    pub(crate) defers_keys: bool,
+    /// Whether it has changed the statistics, after which the schema must be studied again.
+    pub(crate) has_analyzed: bool,
 }
 
 impl Watch {
-    fn observe(&mut self, asked: &AuthContext<'_>) {
+    /// Returns the names of the service's tables.
+    pub(crate) fn tables(&self) -> Arc<[Arc<str>]> {
+        let ordinary = self.watched.iter().map(|table| &table.name);
+        ordinary.chain(&self.traits.virtual_tables).cloned().collect()
+    }
+
+    fn judge(&mut self, asked: &AuthContext<'_>, undeclared: &[String]) -> Authorization {
         if let AuthAction::Insert { table_name }
         | AuthAction::Update { table_name, .. }
         | AuthAction::Delete { table_name } = asked.action
         {
             self.writes_virtual_table |=
-                self.traits.virtual_tables.iter().any(|it| it == table_name);
+                self.traits.virtual_tables.iter().any(|it| **it == *table_name);
+        }
+
+        // For SQL that a command carries, its proposer has decided this.
+        let needs_declarations = match self.author {
+            Author::Command => self.terms.has_new_rules(),
+            Author::Script => self.terms.is_rehearsal,
+            _ => false,
+        };
+        let subject = match asked.action {
+            AuthAction::Function { function_name: name }
+                if needs_declarations
+                    && undeclared.iter().any(|it| it.eq_ignore_ascii_case(name)) =>
+            {
+                additions::undeclared(name)
+            }
+            _ => match authorizer::verdict(self.author, asked) {
+                Authorization::Deny => authorizer::subject(asked),
+                verdict => return verdict,
+            },
+        };
+        self.broken.get_or_insert(Rejected::Forbidden);
+        self.denied.get_or_insert(subject);
+        Authorization::Deny
+    }
+
+    /// Takes note of a changed row that has a rowid, which may be one behind a virtual table.
+    fn observe_row(&mut self, table: &str, rowid: i64) {
+        if rowid == i64::MAX {
+            self.broken.get_or_insert(Rejected::HighestRowId);
+        }
+        let Some((owner, _)) = table.rsplit_once('_') else { return };
+        if let Some(name) = self.traits.virtual_tables.iter().find(|it| ***it == *owner)
+            && !self.watched.iter().any(|it| *it.name == *table)
+        {
+            self.hidden_rows += 1;
+            self.tally.note_table(name);
         }
     }
 }
@@ -74,19 +122,21 @@ impl Watch {
 #[derive(Clone)]
 pub(crate) struct Guards {
     watch: Arc<Mutex<Watch>>,
-    /// The author of the service's commands.
-    pub(crate) commands: Author,
+    /// The functions of `connect` that are not declared deterministic.
+    pub(crate) undeclared: Arc<[String]>,
 }
 
 impl Guards {
-    pub(crate) fn install(db: &mut Connection, commands: Author) -> Result<Guards> {
-        let guards = Guards { watch: Arc::default(), commands };
+    pub(crate) fn install(db: &mut Connection) -> Result<Guards> {
+        let mut added = additions::functions(db)?;
+        added.retain(|it| !it.is_deterministic && !is_replaced(&it.name));
+        let undeclared = added.into_iter().map(|function| function.name).collect();
+        let guards = Guards { watch: Arc::default(), undeclared };
+
         let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
         guards.replace_clocks(db, flags)?;
         guards.replace_randomness(db, flags)?;
-        if commands == Author::Statements {
-            guards.count_changes(db, flags)?;
-        }
+        guards.count_changes(db, flags)?;
         db.create_scalar_function(WRITE_GUARD, 0, flags, |_| Ok(0))?;
         for name in LOCAL_FUNCTIONS {
             let it = guards.clone();
@@ -103,19 +153,11 @@ impl Guards {
             rolling_back.note(Rejected::RolledBack);
             rolling_back.watch().is_rolled_back = true;
         }));
-        let _ = db.update_hook(Some(move |_: Action, _: &str, _: &str, rowid: i64| {
-            if rowid == i64::MAX {
-                updating.note(Rejected::HighestRowId);
-            }
+        let _ = db.update_hook(Some(move |_: Action, _: &str, table: &str, rowid: i64| {
+            updating.watch().observe_row(table, rowid);
         }));
         let _ = db.authorizer(Some(move |asked: AuthContext<'_>| {
-            authorizing.watch().observe(&asked);
-            let verdict = authorizer::verdict(authorizing.watch().author, &asked);
-            if verdict == Authorization::Deny {
-                authorizing.note(Rejected::Forbidden);
-                authorizing.watch().denied.get_or_insert_with(|| authorizer::subject(&asked));
-            }
-            verdict
+            authorizing.watch().judge(&asked, &authorizing.undeclared)
         }));
 
         // Modules that need no `CREATE VIRTUAL TABLE` stay connected when the schema changes.
@@ -129,17 +171,73 @@ impl Guards {
         self.watch.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Forgets the last entry, and takes the time and the random values of the next one.
-    pub(crate) fn begin(&self, at: &Context, seed: Option<Seed>) {
-        let position = [at.position.term, at.position.index].map(u64::to_le_bytes);
-        let random = |seed| Sha256::new_with_prefix(seed).chain_update(position.as_flattened());
+    /// Opens the savepoint of a command or a migration, and forgets the last one.
+    pub(crate) fn begin(&self, db: &Connection, terms: Terms) -> Result<()> {
+        schema::cached(db, "SAVEPOINT _raft")?.execute([])?;
+        schema::cached(db, state::RESET_COUNTERS)?.execute([])?;
+
         let mut watch = self.watch();
+        let has_other_rules = watch.terms.level != terms.level;
         *watch = Watch {
-            time_unix_ms: at.time_unix_ms,
-            random: seed.map(random),
+            tally: Tally::new(terms.limit, terms.position, terms.takes_notes),
+            terms,
             traits: std::mem::take(&mut watch.traits),
+            watched: std::mem::take(&mut watch.watched),
             ..Watch::default()
         };
+        drop(watch);
+
+        // The authorizer does not see a statement that is in the cache.
+        if has_other_rules {
+            db.flush_prepared_statement_cache();
+        }
+        Ok(())
+    }
+
+    /// Undoes all since [`begin`](Guards::begin), and keeps the savepoint.
+    pub(crate) fn undo(&self, db: &Connection) -> Result<()> {
+        self.watch().tally = Tally::default();
+        schema::cached(db, "ROLLBACK TO _raft")?.execute([]).map(drop)
+    }
+
+    /// Ends a command whose statements have succeeded, as its own commit would.
+    pub(crate) fn check_command(&self, db: &Connection) -> Result<()> {
+        let watch = self.watch();
+        let has_autoincrement = watch.traits.has_autoincrement;
+        let has_virtual_tables = !watch.traits.virtual_tables.is_empty();
+        let has_deferred_keys = watch.traits.has_deferred_keys || watch.defers_keys;
+        drop(watch);
+
+        // FTS writes at the next savepoint, and that must be able to fail this command.
+        if has_virtual_tables {
+            schema::cached(db, "SAVEPOINT _raft_end")?.execute([])?;
+        }
+        // An ignored insert advances the sequence too, and no hook sees it.
+        if has_autoincrement && inspection::has_exhausted_sequence(db)? {
+            return Err(self.refuse(Rejected::HighestRowId));
+        }
+        if has_deferred_keys {
+            deferred::check(db)?;
+            self.end_deferral(db)?;
+            deferred::settle(db)?;
+        }
+        Ok(())
+    }
+
+    fn end_deferral(&self, db: &Connection) -> Result<()> {
+        let defers_keys = std::mem::take(&mut self.watch().defers_keys);
+        if defers_keys { db.execute_batch("PRAGMA defer_foreign_keys = OFF") } else { Ok(()) }
+    }
+
+    /// Adds what SQLite's own text leaves out: what was denied, and which statement has failed.
+    pub(crate) fn explain(&self, error: String) -> String {
+        let mut watch = self.watch();
+        let text =
+            watch.denied.take().map_or(error, |denied| format!("{denied} cannot be replicated"));
+        match watch.place.take() {
+            Some(place) => format!("{}, in {place}", syntax::shortened(&text)),
+            None => text,
+        }
     }
 
     /// Runs the service's statements.
@@ -154,10 +252,9 @@ impl Guards {
     /// Call it whenever the schema may have changed, also by a rollback. Within a transaction, a
     /// savepoint must come first, which makes FTS write what it has in memory.
     pub(crate) fn study(&self, db: &Connection) -> Result<()> {
-        if self.commands == Author::Statements {
-            schema::forget(db)?;
-            limits::watch_tables(db)?;
-        }
+        schema::forget(db)?;
+        let watched = tally::watch_tables(db)?;
+        db.execute_batch(deferred::CREATE)?;
         // This also clears SQLite's note that the transaction has changed the schema. With that, a
         // command's `ROLLBACK TO` would abort its open queries.
         schema::forget(db)?;
@@ -165,14 +262,21 @@ impl Guards {
 
         let traits = inspection::traits(db)?;
         connect(db, &traits.virtual_tables);
-        self.watch().traits = traits;
+        let mut watch = self.watch();
+        watch.traits = traits;
+        watch.watched = watched;
         Ok(())
     }
 
-    /// Keeps a command's write to FTS5 from affecting later commands. Once a transaction has
-    /// written to such a table, each `ROLLBACK TO` in it aborts the open queries of its
-    /// `fts5vocab`.
+    /// Keeps a command from affecting later ones, once its savepoint is released.
     pub(crate) fn end_command(&self, db: &Connection) -> Result<()> {
+        self.end_deferral(db)?;
+        if self.watch().has_analyzed {
+            return self.study(db);
+        }
+
+        // Once a transaction has written to FTS5, each `ROLLBACK TO` in it aborts the open queries
+        // of its `fts5vocab`.
         let watch = self.watch();
         if !(watch.traits.has_vocabulary && watch.writes_virtual_table) {
             return Ok(());
@@ -216,10 +320,11 @@ impl Guards {
 
     fn count_changes(&self, db: &Connection, flags: FunctionFlags) -> Result<()> {
         let it = self.clone();
-        db.create_scalar_function(limits::COUNTER, -1, flags, move |call| {
-            let rows = !call.is_empty() && call.get::<bool>(0)?;
-            let bytes = (1..call.len()).map(|nth| limits::size(call.get_raw(nth))).sum();
-            let counted = it.watch().changes.add(rows.into(), bytes);
+        db.create_scalar_function(tally::COUNTER, -1, flags, move |call| {
+            let mut watch = it.watch();
+            let Watch { tally, watched, .. } = &mut *watch;
+            let counted = tally.add(watched, call);
+            drop(watch);
             // The error of a function loses its code.
             counted.map(|()| 0).inspect_err(|_| it.note(Rejected::Sqlite(ffi::SQLITE_TOOBIG)))
         })
@@ -274,7 +379,12 @@ impl Guards {
         let mut marks = vec!["?"; arguments.len()];
         for (argument, mark) in arguments.iter_mut().zip(&mut marks).skip(first) {
             if is(argument, "localtime") || is(argument, "utc") {
-                return Err(self.refuse(Rejected::LocalTime));
+                if !self.watch().terms.is_utc {
+                    return Err(self.refuse(Rejected::LocalTime));
+                }
+                // Like "now", these must stay out of an index, which no image could rebuild.
+                self.ask_time(name)?;
+                *argument = "+0 seconds".into();
             }
             if is(argument, "now") || (!has_modifiers && is_subsecond(argument)) {
                 *argument = ValueRef::Integer(self.ask_time(name)?.cast_signed());
@@ -295,7 +405,7 @@ impl Guards {
         if !watch.asked.contains(&clock) {
             watch.asked.push(clock);
         }
-        let time_unix_ms = watch.time_unix_ms;
+        let time_unix_ms = watch.terms.now_unix_ms;
         drop(watch);
         self.check_clocks().map(|()| time_unix_ms)
     }
@@ -311,7 +421,11 @@ impl Guards {
 
         let it = self.clone();
         db.create_scalar_function("randomblob", 1, flags, move |call| {
-            let length = usize::try_from(call.get::<i64>(0)?).unwrap_or(0).max(1);
+            let length = match call.get_raw(0) {
+                ValueRef::Real(length) if it.watch().terms.has_new_rules() => length as i64,
+                _ => call.get(0)?,
+            };
+            let length = usize::try_from(length).unwrap_or(0).max(1);
             if length > RANDOM_BYTES_MAX {
                 return Err(it.refuse(Rejected::Sqlite(ffi::SQLITE_TOOBIG)));
             }
@@ -329,7 +443,7 @@ impl Guards {
             hash.update([0]);
             hash.clone().finalize().into()
         };
-        let drawn = self.watch().random.as_mut().map(next);
+        let drawn = self.watch().terms.random.as_mut().map(next);
         drawn.ok_or_else(|| self.refuse(Rejected::Unseeded))
     }
 }
@@ -344,10 +458,10 @@ pub(crate) fn is_replaced(function: &str) -> bool {
 
 /// Connects virtual tables. Their modules run statements then, which would otherwise count as those
 /// of the first command after each start.
-fn connect(db: &Connection, tables: &[String]) {
+fn connect(db: &Connection, tables: &[impl AsRef<str>]) {
     for table in tables {
         // One that cannot connect fails alike for each command that uses it.
-        let _ = db.prepare(&format!("SELECT 0 FROM {}", schema::quote(table)));
+        let _ = db.prepare(&format!("SELECT 0 FROM {}", schema::quote(table.as_ref())));
     }
 }
 

@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::machine::Definition;
 use crate::schema;
-use crate::state::{self, HASHES};
+use crate::state::HASHES;
 
 pub(crate) type Hash = [u8; 32];
 
@@ -38,7 +38,6 @@ impl History {
     /// Replaces the stored hashes. The caller must record the schema afterwards.
     pub(crate) fn write(&self, db: &Connection) -> Result<()> {
         db.execute_batch(&format!("DROP TABLE IF EXISTS {HASHES}"))?;
-        state::set_format(db, false)?;
         self.0.iter().try_for_each(|(number, hash)| add(db, *number, hash))
     }
 
@@ -77,8 +76,7 @@ impl History {
 pub(crate) fn add(db: &Connection, number: u32, hash: &Hash) -> Result<()> {
     let create = format!("CREATE TABLE IF NOT EXISTS {HASHES} (number INTEGER PRIMARY KEY, hash)");
     db.execute_batch(&create)?;
-    db.execute(&format!("INSERT INTO {HASHES} VALUES (?, ?)"), (number, hash))?;
-    state::set_format(db, true)
+    db.execute(&format!("INSERT INTO {HASHES} VALUES (?, ?)"), (number, hash)).map(drop)
 }
 
 fn short(hash: &Hash) -> String {

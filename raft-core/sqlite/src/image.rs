@@ -4,9 +4,10 @@
 //!
 //! | bytes | content |
 //! |---|---|
-//! | 8 | `raftsql` and the format: 1, or 2 if a migration has a hash |
+//! | 8 | `raftsql` and the format: 1, 2 if a migration has a hash, or 3 with statistics |
 //! | 4, 1 | the number of the last migration, and whether the service has its tables |
-//! | 4, then 4 and 32 each | in format 2: the count of hashes, and each after its number |
+//! | 4, then 4 and 32 each | from format 2 on: the count of hashes, and each after its number |
+//! | 4, then 3 values each | in format 3: the count of the rows of `sqlite_stat1`, and those |
 //! | `X`, 4, n | a statement to run, after its length |
 //! | `P`, 4, n | a statement that is run with each following row of values |
 //! | `n`; `i`, 8; `r`, 8; `t`, 4, n; `b`, 4, n | a null, integer, real, text or blob |
@@ -27,10 +28,12 @@ use crate::history::History;
 use crate::schema::{self, Key, Object, quote};
 use crate::staging::Staging;
 use crate::state::Migrated;
+use crate::statistics::{self, Statistics};
 
 const MAGIC: &[u8; 7] = b"raftsql";
 const FORMAT: u8 = 1;
 const FORMAT_WITH_HASHES: u8 = 2;
+const FORMAT_WITH_STATISTICS: u8 = 3;
 
 /// Size of the buffers: large enough that calls of the file do not count.
 const BUFFER_BYTES: usize = 64 << 10;
@@ -44,6 +47,7 @@ struct Writer<'a> {
 pub(crate) struct Image<'a> {
     pub(crate) migrated: Migrated,
     pub(crate) history: History,
+    pub(crate) statistics: Statistics,
     from: BufReader<&'a mut dyn Read>,
 }
 
@@ -93,14 +97,34 @@ impl Writer<'_> {
 
     fn header(&mut self, migrated: Migrated, History(hashes): &History) -> Result<(), Error> {
         let Migrated { number, has_tables } = migrated;
-        let format = if hashes.is_empty() { FORMAT } else { FORMAT_WITH_HASHES };
+        let statistics = statistics::kept(self.db)?;
+        let format = match (statistics.is_empty(), hashes.is_empty()) {
+            (false, _) => FORMAT_WITH_STATISTICS,
+            (true, false) => FORMAT_WITH_HASHES,
+            (true, true) => FORMAT,
+        };
         self.put(&[MAGIC, &[format], &number.to_le_bytes(), &[has_tables.into()]])?;
-        if hashes.is_empty() {
-            return Ok(());
-        }
 
-        self.put(&[&(hashes.len() as u32).to_le_bytes()])?;
-        hashes.iter().try_for_each(|(number, hash)| self.put(&[&number.to_le_bytes(), hash]))
+        if format >= FORMAT_WITH_HASHES {
+            self.put(&[&(hashes.len() as u32).to_le_bytes()])?;
+            hashes
+                .iter()
+                .try_for_each(|(number, hash)| self.put(&[&number.to_le_bytes(), hash]))?;
+        }
+        if format >= FORMAT_WITH_STATISTICS {
+            self.put(&[&(statistics.len() as u32).to_le_bytes()])?;
+        }
+        statistics.iter().flatten().try_for_each(|value| self.value(value.as_ref()))
+    }
+
+    fn value(&mut self, value: ValueRef<'_>) -> Result<(), Error> {
+        match value {
+            ValueRef::Null => self.put(&[b"n"]),
+            ValueRef::Integer(value) => self.put(&[b"i", &value.to_le_bytes()]),
+            ValueRef::Real(value) => self.put(&[b"r", &value.to_le_bytes()]),
+            ValueRef::Text(bytes) => self.put_sized(b't', bytes),
+            ValueRef::Blob(bytes) => self.put_sized(b'b', bytes),
+        }
     }
 
     fn put_sized(&mut self, tag: u8, bytes: &[u8]) -> Result<(), Error> {
@@ -142,13 +166,7 @@ impl Writer<'_> {
         let mut rows = select.query([])?;
         while let Some(row) = rows.next()? {
             for column in 0..columns {
-                match row.get_ref(column)? {
-                    ValueRef::Null => self.put(&[b"n"]),
-                    ValueRef::Integer(value) => self.put(&[b"i", &value.to_le_bytes()]),
-                    ValueRef::Real(value) => self.put(&[b"r", &value.to_le_bytes()]),
-                    ValueRef::Text(bytes) => self.put_sized(b't', bytes),
-                    ValueRef::Blob(bytes) => self.put_sized(b'b', bytes),
-                }?;
+                self.value(row.get_ref(column)?)?;
             }
         }
         Ok(())
@@ -188,12 +206,13 @@ pub(crate) fn stream(
 impl<'a> Image<'a> {
     pub(crate) fn open(from: &'a mut dyn Read) -> Result<Image<'a>, Error> {
         let from = BufReader::with_capacity(BUFFER_BYTES, from);
-        let mut image = Image { migrated: Migrated::default(), history: History::default(), from };
+        let (migrated, history, statistics) = Default::default();
+        let mut image = Image { migrated, history, statistics, from };
         if image.take()? != *MAGIC {
             return Err(Error::File("the snapshot was not written by raft-core-sqlite".into()));
         }
         let [format] = image.take()?;
-        if !matches!(format, FORMAT | FORMAT_WITH_HASHES) {
+        if !matches!(format, FORMAT..=FORMAT_WITH_STATISTICS) {
             let why = format!("the snapshot has format {format}; load it with a newer program");
             return Err(Error::File(why));
         }
@@ -205,6 +224,17 @@ impl<'a> Image<'a> {
             let number = u32::from_le_bytes(image.take()?);
             let hash = image.take()?;
             image.history.0.insert(number, hash);
+        }
+
+        let rows =
+            if format < FORMAT_WITH_STATISTICS { 0 } else { u32::from_le_bytes(image.take()?) };
+        for _ in 0..rows {
+            let mut value = || {
+                let [tag] = image.take()?;
+                Ok(image.value(tag, &mut Vec::new())?.into())
+            };
+            let row = (0..3).map(|_| value()).collect::<Result<_, Error>>()?;
+            image.statistics.push(row);
         }
         Ok(image)
     }
@@ -224,12 +254,7 @@ impl<'a> Image<'a> {
                     insert = Some(staging.prepare(self.sql(&mut buffer)?)?);
                     continue;
                 }
-                [b'n'] => ValueRef::Null,
-                [b'i'] => ValueRef::Integer(i64::from_le_bytes(self.take()?)),
-                [b'r'] => ValueRef::Real(f64::from_le_bytes(self.take()?)),
-                [b't'] => ValueRef::Text(self.sized(&mut buffer)?),
-                [b'b'] => ValueRef::Blob(self.sized(&mut buffer)?),
-                _ => return Err(damaged()),
+                [tag] => self.value(tag, &mut buffer)?,
             };
 
             let insert = insert.as_mut().ok_or_else(damaged)?;
@@ -240,6 +265,17 @@ impl<'a> Image<'a> {
                 column = 0;
             }
         }
+    }
+
+    fn value<'b>(&mut self, tag: u8, buffer: &'b mut Vec<u8>) -> Result<ValueRef<'b>, Error> {
+        Ok(match tag {
+            b'n' => ValueRef::Null,
+            b'i' => ValueRef::Integer(i64::from_le_bytes(self.take()?)),
+            b'r' => ValueRef::Real(f64::from_le_bytes(self.take()?)),
+            b't' => ValueRef::Text(self.sized(buffer)?),
+            b'b' => ValueRef::Blob(self.sized(buffer)?),
+            _ => return Err(damaged()),
+        })
     }
 
     fn take<const N: usize>(&mut self) -> Result<[u8; N], Error> {

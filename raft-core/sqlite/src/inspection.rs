@@ -1,5 +1,8 @@
 //! Finds what cannot be replicated in a database, after a migration and before an import.
 
+use std::sync::Arc;
+
+use raft_core::internal::Level;
 use rusqlite::{Connection, Result};
 
 use crate::error::deterministic_code;
@@ -20,9 +23,12 @@ pub(crate) struct Traits {
     /// Those of the [`CLOCKS`] whose results an index or a generated column may hold.
     pub(crate) indexed_clocks: Vec<&'static str>,
     pub(crate) has_autoincrement: bool,
-    pub(crate) virtual_tables: Vec<String>,
+    pub(crate) has_deferred_keys: bool,
+    pub(crate) virtual_tables: Vec<Arc<str>>,
     /// Whether one of those is an `fts5vocab`.
     pub(crate) has_vocabulary: bool,
+    /// Whether one is of FTS3 or FTS4, whose own rows depend on a member's batches.
+    pub(crate) has_old_fts: bool,
 }
 
 pub(crate) fn traits(db: &Connection) -> Result<Traits> {
@@ -37,16 +43,31 @@ pub(crate) fn traits(db: &Connection) -> Result<Traits> {
         let is_kept = |clock: &&str| kept.iter().any(|part| !groups(part, clock).is_empty());
         traits.indexed_clocks.extend(CLOCKS.into_iter().filter(is_kept));
         traits.has_autoincrement |= tokens.iter().any(|it| it == "autoincrement");
+        traits.has_deferred_keys |= is_deferred(&tokens);
         if kind == "virtual" {
             traits.has_vocabulary |= tokens.iter().any(|it| it.trim_matches('\'') == "fts5vocab");
-            traits.virtual_tables.push(name);
+            traits.has_old_fts |= matches!(module(&tokens), "fts3" | "fts4");
+            traits.virtual_tables.push(name.into());
         }
     }
     Ok(traits)
 }
 
+/// Returns the module in the tokens of a `CREATE VIRTUAL TABLE`.
+pub(crate) fn module(tokens: &[String]) -> &str {
+    let named = tokens.array_windows().find(|[word, _]| word == "using");
+    named.map_or("", |[_, module]| module.trim_matches('\''))
+}
+
+/// Returns the date functions to which SQL passes 'localtime' or 'utc'.
+pub(crate) fn zoned_clocks(tokens: &[String]) -> impl Iterator<Item = &'static str> {
+    let has_zone =
+        |arguments: &&[String]| arguments.iter().any(|it| it == "'localtime'" || it == "'utc'");
+    CLOCKS.into_iter().filter(move |clock| groups(tokens, clock).iter().any(has_zone))
+}
+
 /// Names everything with which replicas would differ, stop, or reject commands for ever.
-pub(crate) fn problems(db: &Connection) -> Result<Vec<String>> {
+pub(crate) fn problems(db: &Connection, level: Level) -> Result<Vec<String>> {
     let reserved = "SELECT name FROM sqlite_schema WHERE lower(name) GLOB '_raft*'
         AND NOT (type = 'trigger' AND name GLOB '_raft_guard *')";
     let is_node = state::exists(db)?;
@@ -59,7 +80,7 @@ pub(crate) fn problems(db: &Connection) -> Result<Vec<String>> {
 
     let traits = traits(db)?;
     for object in schema::objects(db)? {
-        let mut found = Vec::from_iter(of_text(&object, &traits).map(String::from));
+        let mut found = Vec::from_iter(of_text(&object, &traits, level).map(String::from));
         found.extend(complaint(of_content(db, &object))?);
         all.extend(found.iter().map(|problem| format!("{}: {problem}", object.name)));
     }
@@ -94,35 +115,39 @@ pub(crate) fn complaint(found: Result<Option<&str>>) -> Result<Option<String>> {
     }
 }
 
-fn of_text(object: &Object, traits: &Traits) -> Option<&'static str> {
+fn of_text(object: &Object, traits: &Traits, level: Level) -> Option<&'static str> {
     // Reads may use a view, and they may use the time zone.
     if object.kind == "view" {
         return None;
     }
     let tokens = tokens(&object.sql);
-    let is_deferred = |it: &[String]| it[0] != "not" && it[1..] == DEFERRED;
-    if tokens.windows(4).any(is_deferred) {
-        return Some("a deferred foreign key would be checked once for a whole batch of commands");
+    if level == Level::FIRST && is_deferred(&tokens) {
+        return Some("a deferred foreign key needs 0.3.0 on every member");
+    }
+    if level == Level::FIRST && zoned_clocks(&tokens).next().is_some() {
+        return Some("'localtime' and 'utc' need 0.3.0 on every member");
     }
 
-    for clock in CLOCKS {
-        for arguments in groups(&tokens, clock) {
-            let has = |text: &str| arguments.iter().any(|it| it == text);
-            if has("'localtime'") || has("'utc'") {
-                return Some("'localtime' and 'utc' depend on each node's time zone");
-            }
-            if traits.indexed_clocks.contains(&clock) && (arguments.is_empty() || has("'now'")) {
-                return Some(
-                    "it passes 'now' to a function that an index or a generated column calls; \
-                     pass CURRENT_TIMESTAMP instead",
-                );
-            }
+    for clock in &traits.indexed_clocks {
+        let is_now = |arguments: &&[String]| {
+            arguments.is_empty() || arguments.iter().any(|it| it == "'now'")
+        };
+        if groups(&tokens, clock).iter().any(is_now) {
+            return Some(
+                "it passes 'now' to a function that an index or a generated column calls; pass \
+                 CURRENT_TIMESTAMP instead",
+            );
         }
     }
-    None
+    zoned_clocks(&tokens).any(|clock| traits.indexed_clocks.contains(&clock)).then_some(
+        "it passes 'localtime' or 'utc' to a function that an index or a generated column calls; \
+         remove the modifier",
+    )
 }
 
-const DEFERRED: [&str; 3] = ["deferrable", "initially", "deferred"];
+fn is_deferred(tokens: &[String]) -> bool {
+    tokens.windows(4).any(|it| it[0] != "not" && it[1..] == ["deferrable", "initially", "deferred"])
+}
 
 fn of_content(db: &Connection, object: &Object) -> Result<Option<&'static str>> {
     let name = quote(&object.name);

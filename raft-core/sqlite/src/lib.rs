@@ -1,4 +1,7 @@
 //! [backups]: crate#other-documents
+//! [bare]: raft_core::guide::cluster
+//! [differ]: crate#other-documents
+//! [hangs]: crate#other-documents
 //! [evolution]: raft_core::guide::evolution
 //! [existing]: crate#other-documents
 //! [keys]: raft_core::guide::guarantees#idempotency-keys
@@ -29,19 +32,31 @@
 //! and `pool.rs` runs its reads. The thread of `upkeep.rs` keeps the WAL short, for which it holds
 //! reads back at `gate.rs`.
 //!
-//! `database.rs` is a ready-made machine on top of all that, and `limits.rs` bounds its commands.
+//! `tally.rs` sees each changed row, for the limits of `limits.rs`, for the checksum that members
+//! compare, and for the followers of `changes.rs`. `sums.rs` reads all rows for their comparison.
+//! `deferred.rs` checks deferred foreign keys, and `statistics.rs` keeps the results of `ANALYZE`.
+//! `vetting.rs` has what only a rehearsal refuses, and `indexes.rs` what only a start checks.
+//!
+//! `database.rs` is a ready-made machine on top of all that. It borrows the writer through
+//! `shared.rs` to try writes, within the room that `disks.rs` measures.
 
+mod additions;
+mod additive;
 mod authorizer;
 mod batch;
 mod bindings;
+pub mod changes;
 mod checkpoint;
 mod database;
+mod deferred;
+mod disks;
 mod error;
 mod file;
 mod gate;
 mod guards;
 mod history;
 mod image;
+mod indexes;
 mod inspection;
 mod limits;
 mod machine;
@@ -53,23 +68,39 @@ mod orphans;
 mod plain;
 mod pool;
 mod progress;
+mod raw;
+mod row;
 mod schema;
 mod script;
 mod shared;
 mod source;
 mod staging;
 mod state;
+mod statistics;
 mod store;
+mod sums;
 mod syntax;
 mod system;
+mod tally;
+mod terms;
 mod upkeep;
+mod value;
+mod vetting;
 mod writer;
 
+/// What a [`Transaction`] hands out.
+pub mod transaction {
+    pub use crate::database::transaction::{Savepoint, Statement};
+}
+
 pub use database::handle::Database;
-pub use database::rows::{FromRow, Outcome, Row};
+pub use database::outcome::Outcome;
 pub use database::service::Service;
-pub use database::statement::{Statement, returned, sql};
+pub use database::statement::{Statement, returned, sql, sql_many};
+pub use database::transaction::Transaction;
 pub use error::{Error, Rejected};
 pub use machine::{Input, SqliteMachine};
 pub use node::SqliteNode;
+pub use raft_core::ReadLevel;
+pub use row::{FromRow, Row};
 pub use store::Store;

@@ -2,45 +2,44 @@
 //! must not be able to keep the members busy for good.
 //!
 //! Time and SQLite's steps differ between members, and so do the pages that a statement changes.
-//! Rows and their values do not, so temporary triggers count those. The limits are part of the
-//! log's format, because each replay must reject the same commands.
+//! Rows and their values do not, so `tally.rs` counts those. The limits are part of the log's
+//! format, because each replay must reject the same commands.
 
 use rusqlite::types::ValueRef;
-use rusqlite::{Connection, Result, ffi};
+use rusqlite::{Result, ffi};
 
 use crate::error::failure;
-use crate::schema::{self, quote};
 
-/// Number of rows that a command may insert, update or delete, including cascades and triggers.
-const ROWS_MAX: u64 = 1_000_000;
-
-/// Size of all the rows that a command inserts or updates, and so of any single value.
+/// Size of the largest value.
 pub(crate) const BYTES_MAX: u64 = 256 << 20;
 
-/// The function that the triggers call, with a number of rows and some of their new values.
-pub(crate) const COUNTER: &str = "raft_count_change";
+/// Size of the largest value that an ordinary write may handle, even in passing.
+pub(crate) const ORDINARY_VALUE_BYTES: u64 = 8 << 20;
 
-/// Number of values in one call of it. Older versions of SQLite allow 127 arguments.
-const VALUES_PER_CALL: usize = 100;
-
-/// What a command has changed so far.
-#[derive(Default)]
-pub(crate) struct Changes {
-    rows: u64,
-    bytes: u64,
+/// What a command may change, including cascades and triggers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Limit {
+    /// Number of the rows that it inserts, updates or deletes.
+    pub(crate) rows: u64,
+    /// Size of the rows that it inserts or updates.
+    pub(crate) bytes: u64,
 }
 
-impl Changes {
-    /// Fails once a limit is exceeded.
-    pub(crate) fn add(&mut self, rows: u64, bytes: u64) -> Result<()> {
-        self.rows += rows;
-        self.bytes += bytes;
-        if self.rows <= ROWS_MAX && self.bytes <= BYTES_MAX {
+impl Limit {
+    /// For a write that has not been tried.
+    pub(crate) const ORDINARY: Limit = Limit { rows: 1000, bytes: 1 << 20 };
+
+    /// For the commands of 0.2.0, and those of a cluster in which a member still runs it.
+    pub(crate) const WITHOUT_TURNS: Limit = Limit { rows: 1_000_000, bytes: BYTES_MAX };
+
+    pub(crate) fn check(self, rows: u64, bytes: u64) -> Result<()> {
+        if rows <= self.rows && bytes <= self.bytes {
             return Ok(());
         }
         let text = format!(
-            "a write may change {ROWS_MAX} rows and {} MiB; do this in parts, or in a migration",
-            BYTES_MAX >> 20
+            "a write may change {} rows and {} MiB; do this in parts, or in a migration",
+            self.rows,
+            self.bytes >> 20
         );
         Err(failure(ffi::SQLITE_TOOBIG, text))
     }
@@ -48,36 +47,4 @@ impl Changes {
 
 pub(crate) fn size(value: ValueRef<'_>) -> u64 {
     value.as_bytes().map_or(8, |bytes| bytes.len() as u64)
-}
-
-/// Gives each ordinary table its triggers, in place of any earlier ones.
-pub(crate) fn watch_tables(db: &Connection) -> Result<()> {
-    release_tables(db)?;
-    for table in schema::ordinary_tables(db)? {
-        let columns = schema::table(db, &table)?.stored;
-        let values = Vec::from_iter(columns.iter().map(|column| format!("new.{column}")));
-        let calls = values.chunks(VALUES_PER_CALL).enumerate().map(|(nth, values)| {
-            format!("SELECT {COUNTER}({}, {});", u8::from(nth == 0), values.join(", "))
-        });
-        let with_values = String::from_iter(calls);
-        let without_values = format!("SELECT {COUNTER}(1);");
-
-        let bodies =
-            [("INSERT", &with_values), ("UPDATE", &with_values), ("DELETE", &without_values)];
-        for (verb, body) in bodies {
-            let name = quote(&format!("_raft_limit {verb} {table}"));
-            let table = quote(&table);
-            db.execute_batch(&format!(
-                "CREATE TEMP TRIGGER {name} AFTER {verb} ON main.{table} BEGIN {body} END"
-            ))?;
-        }
-    }
-    Ok(())
-}
-
-/// Drops the triggers, which would limit a migration, and keep it from dropping a column.
-pub(crate) fn release_tables(db: &Connection) -> Result<()> {
-    let ours = "SELECT name FROM sqlite_temp_schema WHERE name GLOB '_raft_limit *'";
-    let drop = |name: &String| db.execute_batch(&format!("DROP TRIGGER temp.{}", quote(name)));
-    schema::texts(db, ours, [])?.iter().try_for_each(drop)
 }

@@ -1,11 +1,20 @@
 //! The trait that a service implements, and the entries of its log.
 
 use std::fmt;
+use std::sync::LazyLock;
 
 use raft_core::Context;
 use rusqlite::{Connection, Transaction};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+
+/// Whether SQLite takes UTC for the local time, both in summer and in winter.
+pub(crate) static ZONE_IS_UTC: LazyLock<bool> = LazyLock::new(|| {
+    let is_utc = "SELECT min(datetime('now', column1, 'localtime') = datetime('now', column1))
+        FROM (VALUES ('+0 months'), ('+4 months'), ('+8 months'))";
+    let db = Connection::open_in_memory();
+    db.and_then(|db| db.query_row(is_utc, [], |row| row.get(0))).unwrap_or(false)
+});
 
 /// A service whose state is an SQLite database.
 pub trait SqliteMachine: 'static {
@@ -27,6 +36,10 @@ pub trait SqliteMachine: 'static {
     /// Declares intended edits of migrations that have been applied. A node refuses a build with
     /// any other edit, and its error has the text to add here.
     const EDITED_MIGRATIONS: &'static [&'static str] = &[];
+
+    /// Promises that every member runs in the time zone UTC, so that `'localtime'` and `'utc'` may
+    /// be used. A member in another zone does not start.
+    const RUNS_IN_UTC: bool = false;
 
     /// Applies a command. An error undoes it, and becomes a [rejection](crate::Rejected). One of
     /// the disk stops the node instead, so **return every error that you do not expect**.
@@ -50,8 +63,10 @@ pub trait SqliteMachine: 'static {
     }
 
     /// Prepares each connection that this crate opens: add your functions, collations and modules
-    /// here. They must give the same results on every member. Foreign keys are already on. Do not
-    /// change the database. The crate keeps its own `busy_timeout`, `synchronous` and checkpoints.
+    /// here. They must give the same results on every member, so a write may call a function only
+    /// if it has the flag `SQLITE_DETERMINISTIC`. Foreign keys are already on. Do not change the
+    /// database, and create no temporary object. The crate keeps its own `busy_timeout`,
+    /// `synchronous` and checkpoints.
     fn connect(_db: &mut Connection) -> rusqlite::Result<()> {
         Ok(())
     }
@@ -65,6 +80,8 @@ pub(crate) struct Definition {
     pub(crate) connect: fn(&mut Connection) -> rusqlite::Result<()>,
     /// Whether the commands carry their SQL, and so are held to the limits of `limits.rs`.
     pub(crate) is_limited: bool,
+    /// Whether a typed service promises to run in UTC.
+    pub(crate) runs_in_utc: bool,
 }
 
 impl Definition {
@@ -75,7 +92,13 @@ impl Definition {
             edited_migrations: M::EDITED_MIGRATIONS,
             connect: M::connect,
             is_limited: false,
+            runs_in_utc: M::RUNS_IN_UTC,
         }
+    }
+
+    /// Returns whether what this member proposes may use `'localtime'` and `'utc'`.
+    pub(crate) fn is_utc(&self) -> bool {
+        if self.is_limited { *ZONE_IS_UTC } else { self.runs_in_utc }
     }
 
     /// Returns the number of the last migration, which is the version of the build.

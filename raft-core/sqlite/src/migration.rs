@@ -7,15 +7,17 @@ use crate::authorizer::Author;
 use crate::error::{Rejected, deterministic_code, failure};
 use crate::guards::Guards;
 use crate::machine::Migration;
-use crate::{history, inspection, limits, schema, script, state, syntax};
+use crate::{history, inspection, schema, script, state, statistics, syntax, tally};
 
 const COUNT_ORPHANS: &str = "SELECT count(*) FROM pragma_foreign_key_check";
 
 pub(crate) fn run(db: &Connection, guards: &Guards, migration: &Migration) -> Result<()> {
     disconnect_virtual_tables(db)?;
     schema::unlock(db)?;
-    limits::release_tables(db)?;
+    tally::release_tables(db)?;
     script::run(db, guards, &migration.sql)?;
+    // SQLite has dropped the statistics of what the script has dropped.
+    statistics::install(db, &statistics::in_use(db)?)?;
 
     check_schema(db, guards)?;
     refuse(guards, &inspection::too_wide(db)?)?;
@@ -32,6 +34,7 @@ pub(crate) fn run_old(db: &Connection, guards: &Guards, migration: &Migration) -
     let has_keys = db.db_config(FOREIGN_KEYS)?;
     let orphans_before = if has_keys { count_orphans(db)? } else { None };
     schema::unlock(db)?;
+    tally::release_tables(db)?;
 
     db.set_db_config(FOREIGN_KEYS, false)?;
     let result = syntax::statements(&migration.sql).try_for_each(|statement| {
@@ -66,7 +69,8 @@ fn check_schema(db: &Connection, guards: &Guards) -> Result<()> {
     disconnect_virtual_tables(db)?;
     guards.study(db)?;
     guards.check_clocks()?;
-    refuse(guards, &inspection::problems(db)?)
+    let level = guards.watch().terms.level;
+    refuse(guards, &inspection::problems(db, level)?)
 }
 
 fn refuse(guards: &Guards, problems: &[String]) -> Result<()> {

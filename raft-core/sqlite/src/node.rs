@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use raft_core::command::{Handle, KeyedAnswer, KeyedRequest, Protocol as _};
@@ -13,10 +13,13 @@ use rusqlite::Connection;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::batch::Apply;
+use crate::changes::Feed;
 use crate::error::{Error, Rejected, UNREPLICATED};
 use crate::machine::{Definition, Input, SqliteMachine};
 use crate::pool::Pool;
 use crate::progress::Progress;
+use crate::shared::Shared;
 use crate::store::Store;
 
 /// Longest wait of a follower for its own rejection of a command, which only adds the text.
@@ -29,7 +32,10 @@ const TEXT_WAIT: Duration = Duration::from_secs(1);
 /// Its calls take an [`Input`], and do not wait for migrations.
 pub struct SqliteNode<M> {
     handle: Handle<Store<M>>,
-    progress: watch::Receiver<Progress>,
+    pub(crate) progress: watch::Receiver<Progress>,
+    /// It is gone once the node has stopped, so that the file is closed.
+    pub(crate) shared: Weak<Shared>,
+    pub(crate) feed: Arc<Feed>,
     pool: Arc<Pool>,
     /// Number of the last migration of this build.
     version: u32,
@@ -44,18 +50,20 @@ impl<M: SqliteMachine> Store<M> {
         builder: NodeBuilder,
         path: impl AsRef<Path>,
     ) -> Result<SqliteNode<M>, StartError> {
-        Store::start_as(Definition::of::<M>(), builder, path.as_ref().to_owned()).await
+        let path = path.as_ref().to_owned();
+        Store::start_as(Definition::of::<M>(), Store::<M>::apply_entry, builder, path).await
     }
 
     pub(crate) async fn start_as(
         build: Definition,
+        apply: Apply,
         builder: NodeBuilder,
         path: PathBuf,
     ) -> Result<SqliteNode<M>, StartError> {
         let opening = tokio::task::spawn_blocking(move || {
             // On a full disk, this releases the room that SQLite needs to open the file.
             builder.prepare()?;
-            match Store::<M>::open_as(build, &path) {
+            match Store::<M>::open_as(build, apply, &path) {
                 Ok(store) => Ok((builder, store)),
                 Err(Error::Unreplicated) => Err(StartError::ForeignStore(UNREPLICATED)),
                 Err(error) => Err(MachineError::new(error).into()),
@@ -64,9 +72,14 @@ impl<M: SqliteMachine> Store<M> {
         let (builder, store) = opening.await.map_err(MachineError::new)??;
 
         let progress = store.progress.subscribe();
-        let pool = Arc::new(Pool::new(store.file.clone(), Arc::clone(&store.shared.gate)));
+        let Shared { gate, disks, .. } = &*store.shared;
+        let pool = Arc::new(Pool::new(store.file.clone(), Arc::clone(gate), Arc::clone(disks)));
+        let shared = Arc::downgrade(&store.shared);
+        let feed = Arc::clone(&store.feed);
+
         let node = Box::pin(builder.reads_through_node(true).start_on_disk(store)).await?;
-        Ok(SqliteNode { handle: Handle::new(node), progress, pool, version: build.version() })
+        let handle = Handle::new(node);
+        Ok(SqliteNode { handle, progress, shared, feed, pool, version: build.version() })
     }
 }
 
@@ -121,13 +134,33 @@ impl<M: SqliteMachine> SqliteNode<M> {
         timeout: Duration,
         look: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<Answer<T>, Error> {
+        self.read_within(level, (timeout, false), look).await
+    }
+
+    /// Compares all rows of all members at one position, and returns that. It reads the whole
+    /// database on each, with pauses. A member that a majority outvotes is fenced.
+    ///
+    /// # Errors
+    /// [`Error::Comparison`] names the members and tables that differ from this member, and the
+    /// members that have not taken part within `timeout`.
+    pub async fn compare(&self, timeout: Duration) -> Result<Position, Error> {
+        Box::pin(self.node().internal().compare_rows(timeout)).await.map_err(Error::Comparison)
+    }
+
+    /// Works like [`read_at`](SqliteNode::read_at). If `is_strict`, the timeout includes `look`.
+    pub(crate) async fn read_within<T: Send + 'static>(
+        &self,
+        level: ReadLevel,
+        (timeout, is_strict): (Duration, bool),
+        look: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<Answer<T>, Error> {
         let began = Instant::now();
         let left = || timeout.saturating_sub(began.elapsed());
         let at_least = self.node().wait_for_read(level, timeout).await?;
         self.wait_for_tables(left()).await?;
 
         let commits = self.progress.borrow().state.commits;
-        let answer = self.pool.read(commits, left(), look).await?;
+        let answer = self.pool.read(commits, (left(), is_strict), look).await?;
         Ok(Answer { position: answer.position.max(at_least), ..answer })
     }
 
@@ -213,18 +246,21 @@ impl<M: SqliteMachine> SqliteNode<M> {
         })
     }
 
-    pub(crate) async fn explained(
+    async fn explained(
         &self,
         position: Position,
         reply: Result<M::Reply, Rejected>,
     ) -> Result<M::Reply, Error> {
-        let reason = match reply {
-            Ok(reply) => return Ok(reply),
-            Err(reason) => reason,
-        };
+        match reply {
+            Ok(reply) => Ok(reply),
+            Err(reason) => Err(self.rejection(position, reason).await),
+        }
+    }
+
+    pub(crate) async fn rejection(&self, position: Position, reason: Rejected) -> Error {
         self.wait(TEXT_WAIT, |it| it.state.position >= position).await;
         let text = self.progress.borrow().texts.get(&position).cloned();
-        Err(Error::Rejected { reason, text })
+        Error::Rejected { reason, text }
     }
 }
 
@@ -247,6 +283,8 @@ impl<M> Clone for SqliteNode<M> {
         SqliteNode {
             handle: self.handle.clone(),
             progress: self.progress.clone(),
+            shared: Weak::clone(&self.shared),
+            feed: Arc::clone(&self.feed),
             pool: Arc::clone(&self.pool),
             version: self.version,
         }

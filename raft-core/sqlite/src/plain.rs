@@ -20,7 +20,7 @@ use crate::history::History;
 use crate::machine::{Definition, SqliteMachine};
 use crate::state::{self, Migrated, State};
 use crate::store::Store;
-use crate::{image, source, system};
+use crate::{image, source, statistics, system};
 
 /// Size of the stack on which rows are loaded. As on a node, an index may have a long `LIKE`.
 const STACK_BYTES: usize = 16 << 20;
@@ -145,7 +145,9 @@ fn copy(mut view: Connection, to: &File) -> Result<(), Error> {
     db.execute_batch(state::CREATE_SEQUENCE)?;
     db.execute_batch("DROP TABLE _raft_sequence")?;
 
+    let statistics = statistics::kept(&view)?;
     image::stream(&mut view, Migrated::default(), |image| image.load(&db))?;
+    statistics::give_to_sqlite(&db, &statistics)?;
     Ok(db.commit()?)
 }
 

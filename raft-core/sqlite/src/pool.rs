@@ -10,20 +10,23 @@ use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use raft_core::Answer;
 use raft_core::error::ReadError;
-use rusqlite::Connection;
+use rusqlite::config::DbConfig;
+use rusqlite::functions::FunctionFlags;
+use rusqlite::{Connection, ErrorCode, ffi};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
-use crate::error::Error;
+use crate::disks::Disks;
+use crate::error::{Error, failure};
 use crate::file::File;
 use crate::gate::{Gate, Pass};
-use crate::schema;
+use crate::schema::{self, WRITE_GUARD};
 use crate::state::{self, State};
 
 /// Number of reads that run at a time. Each connection has two files and a cache of 2 MB.
@@ -41,13 +44,22 @@ const STANDBY_PAUSE: Duration = Duration::from_micros(500);
 /// Number of SQLite's instructions after which a read looks whether its caller has left.
 const STEPS_BETWEEN_LOOKS: i32 = 500;
 
+/// Time between two looks of a long read at the room for its temporary files.
+const DISK_PAUSE: Duration = Duration::from_millis(1);
+
+/// Functions that would tell of this connection, which has never written.
+const COUNTERS: [&str; 3] = ["last_insert_rowid", "changes", "total_changes"];
+
 pub(crate) struct Pool {
     file: File,
+    disks: Arc<Disks>,
     gate: Arc<Gate>,
     runtime: Handle,
     line: Mutex<Line>,
     /// Whether the last read to end was not small, or the line has stalled since then.
     are_reads_slow: AtomicBool,
+    /// Whether the service's connections take a text in double quotes for a string.
+    takes_quoted_strings: OnceLock<bool>,
 }
 
 #[derive(Default)]
@@ -81,6 +93,16 @@ struct Read {
 struct Caller {
     has_left: AtomicBool,
     has_turn: AtomicBool,
+    /// Time at which the read ends even if it has begun.
+    deadline: Option<Instant>,
+    /// Why this crate has interrupted the read.
+    interruption: OnceLock<Interruption>,
+}
+
+#[derive(Clone, Copy)]
+enum Interruption {
+    Late,
+    WithoutRoom,
 }
 
 /// Ends a read when its future is dropped.
@@ -101,24 +123,28 @@ struct View {
 
 impl Pool {
     /// Reads will run on the blocking threads of the present runtime.
-    pub(crate) fn new(file: File, gate: Arc<Gate>) -> Pool {
+    pub(crate) fn new(file: File, gate: Arc<Gate>, disks: Arc<Disks>) -> Pool {
         Pool {
             file,
+            disks,
             gate,
             runtime: Handle::current(),
             line: Mutex::default(),
             are_reads_slow: AtomicBool::new(false),
+            takes_quoted_strings: OnceLock::new(),
         }
     }
 
-    /// Runs `look` in one transaction, on a database that must have had `commits`.
+    /// Runs `look` in one transaction, on a database that must have had `commits`. It must begin
+    /// within `timeout`, and also end within that if `is_strict`.
     pub(crate) async fn read<T: Send + 'static>(
         self: &Arc<Self>,
         commits: i64,
-        timeout: Duration,
+        (timeout, is_strict): (Duration, bool),
         look: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<Answer<T>, Error> {
-        let presence = Presence(Arc::default());
+        let deadline = Instant::now().checked_add(timeout).filter(|_| is_strict);
+        let presence = Presence(Arc::new(Caller { deadline, ..Caller::default() }));
         let (sender, mut outcome) = oneshot::channel();
         let look: Look = Box::new(move |view| {
             let began = Instant::now();
@@ -135,11 +161,32 @@ impl Pool {
 
         let outcome = match tokio::time::timeout(timeout, &mut outcome).await {
             Ok(outcome) => outcome,
-            Err(_) if presence.0.has_turn.load(Relaxed) => outcome.await,
+            Err(_) if presence.0.has_turn.load(Relaxed) && !is_strict => outcome.await,
             Err(_) => return Err(ReadError::Timeout.into()),
         };
         // The read is dropped only if the runtime is shutting down.
-        outcome.map_err(|_| ReadError::Timeout)?.unwrap_or_else(|panic| resume_unwind(panic))
+        let outcome = outcome.map_err(|_| ReadError::Timeout)?;
+        outcome
+            .unwrap_or_else(|panic| resume_unwind(panic))
+            .map_err(|it| self.explain(it, &presence.0))
+    }
+
+    fn explain(&self, error: Error, caller: &Caller) -> Error {
+        let Error::Sqlite(cause) = &error else { return error };
+        let is_interrupted = cause.sqlite_error_code() == Some(ErrorCode::OperationInterrupted);
+        match caller.interruption.get().filter(|_| is_interrupted) {
+            Some(Interruption::Late) => ReadError::Timeout.into(),
+            Some(Interruption::WithoutRoom) => Error::Limit(format!(
+                "the read would fill {} with temporary files; give each join a condition, or sort \
+                 fewer rows",
+                self.disks.temporary.display()
+            )),
+            None if cause.to_string().contains(WRITE_GUARD) => {
+                failure(ffi::SQLITE_READONLY, "a read cannot change rows; do that in a write")
+                    .into()
+            }
+            None => error,
+        }
     }
 
     fn line_up(self: &Arc<Self>, commits: i64, caller: Arc<Caller>, look: Look) {
@@ -245,8 +292,8 @@ impl Pool {
 
         // Unlike an interrupt, the handler cannot come too early, or hit the next read.
         read.caller.has_turn.store(true, Relaxed);
-        let caller = read.caller;
-        let _ = reader.db.progress_handler(STEPS_BETWEEN_LOOKS, Some(move || caller.has_left()));
+        let must_end = must_end(read.caller, Arc::clone(&self.disks));
+        let _ = reader.db.progress_handler(STEPS_BETWEEN_LOOKS, Some(must_end));
         let took = (read.look)(Ok((&reader.db, state)));
         let _ = reader.db.progress_handler(0, None::<fn() -> bool>);
 
@@ -269,18 +316,69 @@ impl Pool {
             }
             other => other.and_then(Reader::end_view).map(|it| it.db),
         };
-        let db = db.map_or_else(|| self.file.reader(), Ok)?;
+        let db = db.map_or_else(|| self.connect(), Ok)?;
 
         // The order matters: the transaction begins with its first read.
         let pass = self.gate.admit_read();
         let arrivals = self.line().arrivals;
         schema::cached(&db, "BEGIN")?.execute([])?;
         let state = State::read(&db)?;
+        self.guard_new_names(&db, state)?;
         Ok((Reader { db, view: Some(View { state, arrivals, pass }) }, state))
+    }
+
+    fn connect(&self) -> rusqlite::Result<Connection> {
+        let db = self.file.reader()?;
+        for name in COUNTERS {
+            db.create_scalar_function(name, 0, FunctionFlags::SQLITE_UTF8, move |_| {
+                let why = format!("{name}() knows no earlier call; use what the write returns");
+                Err::<i32, _>(failure(ffi::SQLITE_MISUSE, why))
+            })?;
+        }
+        let _ = self.takes_quoted_strings.set(db.db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML)?);
+        Ok(db)
+    }
+
+    /// SQLite takes a name in double quotes for a string while no column has it. So a read of a
+    /// column that a pending migration adds would find a plausible value.
+    fn guard_new_names(&self, db: &Connection, state: State) -> rusqlite::Result<()> {
+        let is_pending = state.migrated.number < self.file.definition.version();
+        let takes_them = !is_pending && self.takes_quoted_strings.get() == Some(&true);
+        db.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, takes_them).map(drop)
     }
 
     fn line(&self) -> MutexGuard<'_, Line> {
         self.line.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns a handler of SQLite's progress, which says when a read has to end.
+fn must_end(
+    caller: Arc<Caller>,
+    disks: Arc<Disks>,
+) -> impl FnMut() -> bool + Send + std::panic::RefUnwindSafe {
+    let disks = AssertUnwindSafe(disks);
+    let mut looked_at = None;
+    let mut floor = None;
+    move || {
+        let disks: &Disks = &disks;
+        let now = Instant::now();
+        if now - *looked_at.get_or_insert(now) >= DISK_PAUSE {
+            looked_at = Some(now);
+            if let Some(space) = disks.spaces().map(|it| it.temporary) {
+                // A read may take half of what is free above the low-disk mark, and always a
+                // little.
+                let free = space.free_bytes;
+                let share = (free.saturating_sub(space.mark_bytes) / 2).max(free / 16);
+                if free < *floor.get_or_insert(free - share) {
+                    let _ = caller.interruption.set(Interruption::WithoutRoom);
+                }
+            }
+        }
+        if caller.deadline.is_some_and(|deadline| now >= deadline) {
+            let _ = caller.interruption.set(Interruption::Late);
+        }
+        caller.has_left() || caller.interruption.get().is_some()
     }
 }
 

@@ -1,6 +1,7 @@
 //! What the handles of a node know of its database.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use raft_core::Position;
 
@@ -15,6 +16,8 @@ const TEXT_BYTES_MAX: usize = 1024;
 #[derive(Default)]
 pub(crate) struct Progress {
     pub(crate) state: State,
+    /// Names of the service's tables, including virtual ones.
+    pub(crate) tables: Arc<[Arc<str>]>,
     /// Why the next migration cannot be applied, if that is known.
     pub(crate) obstacle: Option<String>,
     /// Why the latest rejected commands have failed.

@@ -6,6 +6,10 @@ use rusqlite::{CachedStatement, Connection, Params, Result, Row};
 /// A function that only the applying connection has. Others see its name in their error.
 pub(crate) const WRITE_GUARD: &str = "only_raft_may_write";
 
+pub(crate) const ORDINARY_TABLES: &str = "SELECT name FROM pragma_table_list
+    WHERE schema = 'main' AND type = 'table' AND name NOT GLOB 'sqlite_*'
+    AND name NOT GLOB '_raft*'";
+
 /// The kinds of objects, in an order in which they can be created.
 const KINDS: &str = "table index virtual view trigger";
 
@@ -111,9 +115,23 @@ pub(crate) fn has_table(db: &Connection, name: &str) -> Result<bool> {
 
 /// Lists the service's tables, apart from virtual ones and those behind them.
 pub(crate) fn ordinary_tables(db: &Connection) -> Result<Vec<String>> {
-    let tables = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table'
-        AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_raft*' ORDER BY name";
-    texts(db, tables, [])
+    texts(db, &format!("{ORDINARY_TABLES} ORDER BY name"), [])
+}
+
+/// Returns the quoted columns of a table's primary key, or else a name of its rowid.
+pub(crate) fn primary_key(db: &Connection, name: &str) -> Result<Vec<String>> {
+    let columns = texts(db, "SELECT name FROM pragma_table_info(?) WHERE pk ORDER BY pk", [name])?;
+    Ok(match table(db, name)?.key {
+        Key::RowId(id) if columns.is_empty() => vec![id.into()],
+        _ => columns.iter().map(|column| quote(column)).collect(),
+    })
+}
+
+/// Returns what SQLite finds wrong with a table and its indexes.
+pub(crate) fn damage(db: &Connection, table: &str) -> Result<Option<String>> {
+    let check = format!("PRAGMA main.integrity_check({})", quote(table));
+    let first: String = db.query_row(&check, [], |row| row.get(0))?;
+    Ok(Some(first).filter(|first| first != "ok"))
 }
 
 /// Gives each table triggers that do nothing, and that no other connection can compile. The tables
@@ -167,13 +185,6 @@ pub(crate) fn unlock(db: &Connection) -> Result<()> {
     let drop =
         |(kind, name): &(String, String)| db.execute_batch(&format!("DROP {kind} {}", quote(name)));
     rows(db, ours, [])?.iter().try_for_each(drop)
-}
-
-/// Drops the results of `ANALYZE`. With them, this member's queries would find rows in another
-/// order than those of the others.
-pub(crate) fn drop_statistics(db: &Connection) -> Result<()> {
-    let all = texts(db, "SELECT name FROM sqlite_schema WHERE name GLOB 'sqlite_stat[1-4]'", [])?;
-    all.iter().try_for_each(|name| db.execute_batch(&format!("DROP TABLE {name}")))
 }
 
 /// Drops all objects of the service. Foreign keys must be off.

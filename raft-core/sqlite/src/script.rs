@@ -2,7 +2,7 @@
 //! transaction of a batch.
 //!
 //! These rules are part of the log's format. Each replay must follow them, so a change that lets a
-//! script succeed or fail differently needs a new kind of entry.
+//! script succeed or fail differently needs a new level.
 
 use rusqlite::config::DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY as FOREIGN_KEYS;
 use rusqlite::{Connection, Result, ffi};
@@ -12,7 +12,9 @@ use crate::error::{Rejected, deterministic_code, failure};
 use crate::guards::{self, Guards};
 use crate::orphans::Orphans;
 use crate::schema::{self, quote};
-use crate::syntax::{self, words};
+use crate::syntax::{self, is_on, words};
+use crate::vetting::Children;
+use crate::{deferred, statistics};
 
 /// Pragmas that change what later statements do. They last until the end of the script.
 const SETTINGS: [&str; 3] =
@@ -21,7 +23,7 @@ const SETTINGS: [&str; 3] =
 /// Pragmas that change no row. They tune or check one member's file, which is this crate's task.
 const SKIPPED: &str = "analysis_limit auto_vacuum busy_timeout cache_size cache_spill \
     encoding foreign_key_check incremental_vacuum integrity_check journal_mode \
-    journal_size_limit locking_mode mmap_size optimize page_size quick_check secure_delete \
+    journal_size_limit locking_mode mmap_size page_size quick_check secure_delete \
     shrink_memory synchronous temp_store threads wal_autocheckpoint wal_checkpoint";
 
 /// What a statement means to the script as a whole.
@@ -33,6 +35,7 @@ enum Step {
     Deferral(bool),
     Setting,
     Skipped,
+    Analysis,
     /// It inserts, updates or deletes rows.
     Write,
     /// `ALTER TABLE` with a new `CHECK`, which SQLite tests with the built-in functions.
@@ -51,6 +54,8 @@ struct Script<'a> {
     keys_at_begin: Option<bool>,
     wants_deferral: bool,
     is_in_transaction: bool,
+    /// In a rehearsal, the rows that a `DROP TABLE` has taken along.
+    children: Children,
 }
 
 /// Runs a script, and leaves the connection as it was. Fails if rows have lost their parents.
@@ -74,15 +79,19 @@ pub(crate) fn run(db: &Connection, guards: &Guards, sql: &str) -> Result<()> {
         keys_at_begin: None,
         wants_deferral: false,
         is_in_transaction: false,
+        children: Children::default(),
     };
     let result = syntax::statements(sql)
         .try_for_each(|statement| guards.locate(&statement, script.take(statement.whole)));
     db.execute_batch(&settings)?;
+    // After a failure, the rollback does this.
+    let result = result.and_then(|()| deferred::clear(db));
     db.set_db_config(FOREIGN_KEYS, false)?;
     let result = result.and_then(|()| drop_temporary_objects(db, &temporary));
     db.set_db_config(FOREIGN_KEYS, has_keys)?;
     result?;
 
+    script.children.check_kept(db)?;
     orphans.map_or(Ok(()), |before| before.check_no_others(db))
 }
 
@@ -122,7 +131,13 @@ impl Script<'_> {
                 Ok(())
             }
             Step::Setting => db.execute_batch(sql),
-            Step::Skipped => Ok(()),
+            Step::Analysis if self.guards.watch().terms.has_new_rules() => {
+                statistics::give_to_sqlite(db, &statistics::analyze(db, sql, false)?)?;
+                // Later statements must not be planned with the samples that were just dropped.
+                db.execute_batch("ANALYZE main.sqlite_master")?;
+                statistics::give_to_sqlite(db, &statistics::in_use(db)?)
+            }
+            Step::Skipped | Step::Analysis => Ok(()),
             Step::Write => {
                 let has_keys = self.wants_keys.map_or_else(|| self.can_have_keys(sql), Ok)?;
                 self.execute(sql, has_keys)
@@ -134,7 +149,13 @@ impl Script<'_> {
                 Err(failure(ffi::SQLITE_ERROR, why))
             }
             // With keys, the usual way to rebuild a table would delete its children.
-            Step::Other => self.execute(sql, self.wants_keys == Some(true)),
+            Step::Other => {
+                let has_keys = self.wants_keys == Some(true);
+                if has_keys && self.guards.watch().terms.is_rehearsal {
+                    self.children.count_before(db, sql)?;
+                }
+                self.execute(sql, has_keys)
+            }
         }
     }
 
@@ -167,11 +188,11 @@ impl Script<'_> {
 fn step(sql: &str) -> Step {
     let has = |word: &str| words(sql).any(|it| it == word);
     match words(sql).next().unwrap_or_default().as_str() {
+        _ if statistics::is_analysis(sql) => Step::Analysis,
         "begin" => Step::Begin,
         "commit" | "end" => Step::Commit,
         "rollback" if !has("to") => Step::Rollback,
         "pragma" => pragma(&syntax::tokens(sql)),
-        "analyze" => Step::Skipped,
         "vacuum" if !has("into") => Step::Skipped,
         "insert" | "replace" | "update" | "delete" | "with" => Step::Write,
         "alter" if adds_unguarded_check(&syntax::tokens(sql)) => Step::UnguardedCheck,
@@ -190,10 +211,6 @@ fn pragma(tokens: &[String]) -> Step {
         [name, ..] if SKIPPED.split(' ').any(|it| it == *name) => Step::Skipped,
         _ => Step::Other,
     }
-}
-
-fn is_on(value: &str) -> bool {
-    matches!(value, "on" | "yes" | "true") || value.parse().is_ok_and(|number: u32| number > 0)
 }
 
 /// SQLite tests the `CHECK` of a new column in another way, which uses the guarded functions.

@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use raft_core::internal::Level;
 use rusqlite::{Connection, ErrorCode};
 
 use crate::error::{Error, deterministic_code};
 use crate::file::File;
-use crate::image;
 use crate::inspection::{self, complaint};
 use crate::machine::Definition;
 use crate::schema::{self, Object, quote};
 use crate::state::Migrated;
 use crate::writer::Writer;
+use crate::{image, vetting};
 
 /// What a migration can create: tables with their columns, indexes, views and triggers.
 const NAMES: &str = "SELECT lower(type || ' ' || name) FROM sqlite_schema
@@ -67,7 +68,7 @@ pub(crate) fn check(
     room: &Path,
 ) -> Result<(), Error> {
     let empty = File::disposable(&room.join("empty.db"), build)?;
-    let mut problems = inspection::problems(view)?;
+    let mut problems = inspection::problems(view, Level::PRESENT)?;
     problems.extend(inspection::too_wide(view)?);
     problems.extend(missing_parts(view, &empty.scratch()?)?);
     if !is_utf8(view)? {
@@ -93,7 +94,9 @@ pub(crate) fn check(
     }
     refuse(&changed_values(view, &copy.db)?)?;
 
-    match copy.rehearse(build.migrations, |_| Ok(())) {
+    refuse(&Vec::from_iter(vetting::of_schema(&copy.db, &copy.guards, build.is_utc())?))?;
+
+    match copy.rehearse(build.migrations, Level::PRESENT, |_| Ok(())) {
         Some(failure) => Err(Error::File(format!(
             "nothing was imported, because {failure}. Check that the database has had {} \
              migrations, or correct its data in a copy",
@@ -138,7 +141,7 @@ fn check_number(
 ) -> Result<(), Error> {
     // The list ends early if the first migration is empty, and stands for the schema of that time.
     let mut stages = vec![Stage::default()];
-    Writer::open(empty)?.rehearse(empty.definition.migrations, |db| {
+    Writer::open(empty)?.rehearse(empty.definition.migrations, Level::PRESENT, |db| {
         stages.push(Stage::of(db)?);
         Ok(())
     });

@@ -7,17 +7,30 @@ use rusqlite::{Connection, Result};
 use crate::error::Error;
 use crate::schema;
 
-pub(crate) const TABLES: [&str; 6] =
-    ["_raft_records", "_raft_state", "_raft_schema", "_raft_zero", "_raft_sequence", HASHES];
+pub(crate) const TABLES: [&str; 7] = [
+    "_raft_records",
+    "_raft_state",
+    "_raft_schema",
+    "_raft_zero",
+    "_raft_sequence",
+    HASHES,
+    STATISTICS,
+];
 
 /// The table of `history.rs`.
 pub(crate) const HASHES: &str = "_raft_migrations";
+
+/// The table of `statistics.rs`.
+pub(crate) const STATISTICS: &str = "_raft_statistics";
 
 /// The layout of these tables. Every later one must keep the column `format` of `_raft_state`.
 const FORMAT: i64 = 1;
 
 /// The layout once [`HASHES`] exists. 0.1.4 refuses it.
 const FORMAT_WITH_HASHES: i64 = 2;
+
+/// The layout while [`STATISTICS`] exists. 0.2.0 refuses it.
+const FORMAT_WITH_STATISTICS: i64 = 3;
 
 const CREATE: &str = "
     CREATE TABLE _raft_records (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID;
@@ -119,15 +132,10 @@ pub(crate) fn exists(db: &Connection) -> Result<bool> {
 /// Fails if a later release has written this database of a node. Call it before any other use.
 pub(crate) fn check_format(db: &Connection) -> Result<(), Error> {
     let format = schema::number(db, "SELECT format FROM _raft_state")?;
-    if matches!(format, FORMAT | FORMAT_WITH_HASHES) {
+    if matches!(format, FORMAT..=FORMAT_WITH_STATISTICS) {
         return Ok(());
     }
     Err(Error::File(format!("the database has format {format}; open it with a newer program")))
-}
-
-pub(crate) fn set_format(db: &Connection, has_hashes: bool) -> Result<()> {
-    let format = if has_hashes { FORMAT_WITH_HASHES } else { FORMAT };
-    db.execute("UPDATE _raft_state SET format = ?", [format]).map(drop)
 }
 
 pub(crate) fn create(db: &Connection) -> Result<()> {
@@ -145,7 +153,14 @@ pub(crate) fn remove_records(db: &Connection) -> Result<()> {
     db.execute_batch("DELETE FROM _raft_records")
 }
 
+/// Records the schema, and the format that follows from this crate's part of it.
 pub(crate) fn record_schema(db: &Connection) -> Result<()> {
+    let format = match (schema::has_table(db, STATISTICS)?, schema::has_table(db, HASHES)?) {
+        (true, _) => FORMAT_WITH_STATISTICS,
+        (false, true) => FORMAT_WITH_HASHES,
+        (false, false) => FORMAT,
+    };
+    db.execute("UPDATE _raft_state SET format = ?", [format])?;
     db.execute_batch(&format!("DELETE FROM _raft_schema; INSERT INTO _raft_schema {SCHEMA}"))
 }
 

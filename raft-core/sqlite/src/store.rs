@@ -6,11 +6,14 @@ use std::io::Read;
 use std::marker::PhantomData;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use raft_core::command::{Protocol, codec};
-use raft_core::internal::{MIGRATION_TASK, MachineInternals, Obstacle, version_in};
+use raft_core::internal::{
+    Level, MIGRATION_TASK, MachineInternals, Obstacle, StoreLink, TableSum, version_in,
+};
 use raft_core::leader::WakeUp;
 use raft_core::metric::TaskErrors;
 use raft_core::state_machine::{
@@ -18,20 +21,27 @@ use raft_core::state_machine::{
     SnapshotWriter, StoreDisk,
 };
 use raft_core::{Command, Position};
-use rusqlite::Connection;
-use tokio::sync::watch;
+use rusqlite::{Connection, ErrorCode};
+use tokio::sync::{oneshot, watch};
 
+use crate::batch::{Apply, Batch, Explain};
+use crate::changes::{Feed, Notes};
+use crate::disks::{AMPLE_WRITES, Disks};
 use crate::error::{Error, Failure, Rejected};
 use crate::file::{self, File};
 use crate::history::History;
 use crate::image::{self, Image};
-use crate::machine::{Definition, Input, Kind, Migration, Seed, SqliteMachine, new_seed};
+use crate::machine::{
+    Definition, Input, Kind, Migration, Seed, SqliteMachine, ZONE_IS_UTC, new_seed,
+};
 use crate::progress::Progress;
-use crate::schema;
 use crate::shared::Shared;
 use crate::state::{self, State};
+use crate::sums::Summing;
+use crate::terms::Occasion;
 use crate::upkeep::Upkeep;
-use crate::writer::Writer;
+use crate::writer::{Applied, Applying, Writer};
+use crate::{indexes, schema};
 
 /// Pause before a migration that has failed in the log enters it again, because each attempt holds
 /// up all members.
@@ -43,8 +53,12 @@ const RETRY_PAUSE: Duration = Duration::from_secs(30);
 /// an [`OnDiskStateMachine`], for raft-core's test kit.
 pub struct Store<M> {
     pub(crate) file: File,
-    /// It comes first, so that its thread has ended when the writer closes the file.
+    /// These come first, so that their threads have ended when the writer closes the file.
     _upkeep: Upkeep,
+    summing: Option<Summing>,
+    pub(crate) feed: Arc<Feed>,
+    /// The checksums of the last batch.
+    effects: Vec<u32>,
     pub(crate) shared: Arc<Shared>,
     pub(crate) progress: watch::Sender<Progress>,
     /// For the migrations that this member proposes.
@@ -55,11 +69,13 @@ pub struct Store<M> {
     failure: Option<Failure>,
     has_failed_in_log: bool,
     passed: Option<Passed>,
+    apply: Apply,
     machine: PhantomData<fn() -> M>,
 }
 
 /// A rehearsal in which all pending migrations have succeeded.
 struct Passed {
+    level: Level,
     /// It stands while no command has been applied after this one.
     position: Position,
     /// It also stands for as long as it took. Otherwise a long rehearsal might cost each leader its
@@ -75,25 +91,32 @@ impl<M: SqliteMachine> Store<M> {
     /// format or other migrations than this build, or if SQLite cannot write temporary files. Its
     /// rows are not changed then.
     pub fn open(path: impl AsRef<Path>) -> Result<Store<M>, Error> {
-        Store::open_as(Definition::of::<M>(), path.as_ref())
+        Store::open_as(Definition::of::<M>(), Store::<M>::apply_entry, path.as_ref())
     }
 
-    pub(crate) fn open_as(build: Definition, path: &Path) -> Result<Store<M>, Error> {
-        File::new(path, build).and_then(Store::open_file).map_err(|error| error.at(path))
+    pub(crate) fn open_as(build: Definition, apply: Apply, path: &Path) -> Result<Store<M>, Error> {
+        let opened = File::new(path, build).and_then(|file| Store::open_file(file, apply));
+        opened.map_err(|error| error.at(path))
     }
 
-    fn open_file(file: File) -> Result<Store<M>, Error> {
+    fn open_file(file: File, apply: Apply) -> Result<Store<M>, Error> {
+        if file.definition.runs_in_utc && !*ZONE_IS_UTC {
+            return Err(Error::File("the service has `RUNS_IN_UTC`; start it with TZ=UTC".into()));
+        }
         file::check_temporary_files()?;
         let writer = Writer::open(&file)?;
         writer.state.migrated.check(file.definition.version())?;
         History::read(&writer.db)?.check(&file.definition).map_err(Error::File)?;
 
-        let progress = watch::Sender::new(Progress { state: writer.state, ..Progress::default() });
-        let target = file.path.canonicalize().map_err(Error::io)?;
-        let disk = StoreDisk::new(target.parent().unwrap_or(&target));
-        let shared = Arc::new(Shared::new(writer, disk));
+        let progress =
+            Progress { state: writer.state, tables: writer.tables(), ..Progress::default() };
+        let progress = watch::Sender::new(progress);
+        let shared = Arc::new(Shared::new(writer, Disks::new(&file)?));
         Ok(Store {
             _upkeep: Upkeep::start(&file, &shared, progress.subscribe())?,
+            summing: None,
+            feed: Arc::default(),
+            effects: Vec::new(),
             file,
             shared,
             progress,
@@ -102,7 +125,19 @@ impl<M: SqliteMachine> Store<M> {
             failure: None,
             has_failed_in_log: false,
             passed: None,
+            apply,
             machine: PhantomData,
+        })
+    }
+
+    /// Is the [`Apply`] of a typed service.
+    pub(crate) fn apply_entry(
+        batch: &mut Batch<'_>,
+        entry: &Entry,
+        explain: Explain<'_>,
+    ) -> Result<Bytes, MachineError> {
+        entry.apply_typed::<Store<M>, _>(|input| {
+            batch.apply::<M>(input, &Occasion::of(entry)).map_err(|error| explain(error.into()))
         })
     }
 
@@ -115,8 +150,12 @@ impl<M: SqliteMachine> Store<M> {
     }
 
     /// Tells the handles of a committed change.
-    fn publish(&self, state: State, texts: BTreeMap<Position, String>) {
+    fn publish(&self, writer: &Writer, texts: BTreeMap<Position, String>) {
+        let state = writer.state;
         self.progress.send_modify(|progress| {
+            if state.migrated != progress.state.migrated {
+                progress.tables = writer.tables();
+            }
             progress.state = state;
             texts.iter().for_each(|(position, text)| progress.keep_text(*position, text));
         });
@@ -124,12 +163,52 @@ impl<M: SqliteMachine> Store<M> {
 
     /// Takes note that the database has had other migrations than before.
     fn follow_migrations(&mut self) -> Result<(), Error> {
+        let state = self.state();
+        self.announce_tables();
+        self.shared
+            .disks
+            .link
+            .get()
+            .inspect(|link| link.migration.set(state.migrated.number.into()));
+
         let history = History::read(&self.shared.writer().db)?;
         self.difference = history.check(&self.file.definition).err();
         self.failure = None;
         self.has_failed_in_log = false;
         self.report();
         Ok(())
+    }
+
+    /// Tells the followers of changes to read all tables again.
+    fn announce_tables(&self) {
+        let progress = self.progress.borrow();
+        self.feed.publish(&Notes::of_tables(&progress.tables, progress.state.position));
+    }
+
+    /// Reports the room after a batch, unless the thread of `upkeep.rs` is soon enough.
+    fn measure(&self, writer: &Writer, is_large: bool) -> rusqlite::Result<()> {
+        let disks = &self.shared.disks;
+        if is_large {
+            writer.relieve(disks)?;
+        }
+        if is_large || disks.room().is_some_and(|room| room.ordinary_commands < AMPLE_WRITES) {
+            disks.measure(Some(&writer.db))?;
+        }
+        Ok(())
+    }
+
+    /// Adds the cure to an error that stops the node.
+    fn explain(&self, error: Error) -> Error {
+        let Error::Sqlite(cause) = &error else { return error };
+        let advice = match cause.sqlite_error_code() {
+            Some(ErrorCode::DiskFull | ErrorCode::OutOfMemory) => self.shared.disks.describe(),
+            Some(ErrorCode::DatabaseCorrupt) => format!(
+                "move {} away with its -wal and -shm files, and the node rebuilds it",
+                self.file.path.display()
+            ),
+            _ => return error,
+        };
+        Error::File(format!("{error}; {advice}"))
     }
 
     fn obstacle(&self) -> Option<Obstacle> {
@@ -176,9 +255,11 @@ impl<M: SqliteMachine> Store<M> {
         let image = from.map(Image::open).transpose()?;
         image.iter().try_for_each(|image| image.migrated.check(self.file.definition.version()))?;
 
+        self.summing = None;
         let mut writer = self.shared.writer();
         writer.replace(&self.file, image, records)?;
-        self.publish(writer.state, BTreeMap::new());
+        self.measure(&writer, true)?;
+        self.publish(&writer, BTreeMap::new());
         drop(writer);
 
         self.passed = None;
@@ -232,10 +313,24 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
         }
         let before = self.state();
         let mut writer = self.shared.writer();
-        let (replies, findings) = writer.apply::<M, Store<M>>(entries, records)?;
+        let applying = Applying {
+            apply: self.apply,
+            takes_notes: self.feed.has_followers(),
+            explain: &|error| self.explain(error),
+        };
+        let Applied { replies, findings, harvest } = writer.apply(entries, records, applying)?;
         let state = writer.state;
-        self.publish(state, findings.texts);
+        self.publish(&writer, findings.texts);
+        self.measure(&writer, harvest.is_large).map_err(|error| self.failed(error))?;
         drop(writer);
+
+        self.effects = harvest.effects;
+        match harvest.notes {
+            Some(notes) => self.feed.publish(&notes),
+            // Somebody has begun to follow during the batch.
+            None if !entries.is_empty() && self.feed.has_followers() => self.announce_tables(),
+            None => {}
+        }
 
         if state.migrated.number > before.migrated.number {
             tracing::info!(migration = state.migrated.number, "the database has been migrated");
@@ -243,6 +338,7 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
             let passed = self.passed.take().filter(|it| it.position == before.position);
             self.passed = passed.map(|it| Passed { position: state.position, ..it });
             self.follow_migrations().map_err(|error| self.failed(error))?;
+            self.shared.disks.link.get().inspect(|it| it.compare_rows_after(state.position.index));
         }
         if let Some(failure) = findings.failure {
             self.failure = Some(failure);
@@ -261,9 +357,13 @@ impl<M: SqliteMachine> OnDiskStateMachine for Store<M> {
 
         let view = self.view().map_err(|error| self.failed(error))?;
         let migrated = self.state().migrated;
+        let disks = Arc::clone(&self.shared.disks);
         Ok(Box::new(move |to| {
             let _pass = pass;
-            image::write(&view, migrated, to).map_err(MachineError::new)
+            disks.is_writing_snapshot.store(true, Relaxed);
+            let written = image::write(&view, migrated, to);
+            disks.is_writing_snapshot.store(false, Relaxed);
+            written.map_err(MachineError::new)
         }))
     }
 
@@ -313,21 +413,59 @@ impl<M: SqliteMachine> MachineInternals for Store<M> {
         let _ = self.shared.errors.set(errors);
     }
 
-    fn rehearse(&mut self) -> Option<Obstacle> {
+    fn link_to(&mut self, link: Arc<StoreLink>) -> Result<bool, MachineError> {
+        indexes::mend(&self.file, link.is_new_build).map_err(|error| self.failed(error))?;
+        link.migration.set(self.state().migrated.number.into());
+        let _ = self.shared.disks.link.set(link);
+        self.measure(&self.shared.writer(), true).map_err(|error| self.failed(error))?;
+        Ok(true)
+    }
+
+    fn effects(&mut self) -> Vec<u32> {
+        std::mem::take(&mut self.effects)
+    }
+
+    fn sum_rows(&mut self) -> Option<oneshot::Receiver<Vec<TableSum>>> {
+        self.summing = None;
+        // As for a snapshot, a checkpoint that has the writer must end first.
+        let writer = self.shared.writer();
+        let pass = self.shared.gate.admit_snapshot();
+        drop(writer);
+
+        let disks = Arc::clone(&self.shared.disks);
+        let progress = self.progress.subscribe();
+        let started = self.view().and_then(|view| Summing::start(view, pass, disks, progress));
+        let problem = started.as_ref().err().map(Error::to_string);
+        self.shared.report("rows-sum", problem.as_deref());
+        let (summing, sums) = started.ok()?;
+        self.summing = Some(summing);
+        Some(sums)
+    }
+
+    fn rehearse(&mut self, level: Level) -> Option<Obstacle> {
         let State { position, migrated, .. } = self.state();
         let is_pending = migrated.number < self.file.definition.version();
-        let stands = |it: &Passed| it.position == position || Instant::now() < it.until;
+        let stands = |it: &Passed| {
+            it.level == level && (it.position == position || Instant::now() < it.until)
+        };
 
         if is_pending && !self.passed.as_ref().is_some_and(stands) && self.difference.is_none() {
             tracing::debug!(migration = migrated.number + 1, "rehearsing the pending migrations");
             let began = Instant::now();
             self.failure =
-                self.shared.writer().rehearse(self.file.definition.migrations, |_| Ok(()));
-            let passed = Passed { position, until: Instant::now() + began.elapsed() };
+                self.shared.writer().rehearse(self.file.definition.migrations, level, |_| Ok(()));
+            let passed = Passed { level, position, until: Instant::now() + began.elapsed() };
             self.passed = self.failure.is_none().then_some(passed);
             self.report();
         }
         self.obstacle()
+    }
+}
+
+impl<M> Drop for Store<M> {
+    /// A closure that hangs must not keep the file locked for the next node.
+    fn drop(&mut self) {
+        drop(self.shared.writer());
     }
 }
 

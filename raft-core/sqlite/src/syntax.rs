@@ -61,6 +61,37 @@ pub(crate) fn statements(script: &str) -> impl Iterator<Item = Statement<'_>> {
     })
 }
 
+/// Leaves out a `BEGIN` and a `COMMIT` that enclose all other statements.
+pub(crate) fn within_transaction<'a, 'b>(statements: &'a [&'b str]) -> &'a [&'b str] {
+    let is_only = |sql: &str, verbs: &[&str]| {
+        let may_follow = ["deferred", "immediate", "exclusive", "transaction"];
+        let mut words = words(sql);
+        words.next().is_some_and(|first| verbs.contains(&first.as_str()))
+            && words.all(|word| may_follow.contains(&word.as_str()))
+    };
+    match statements {
+        [first, within @ .., last]
+            if is_only(first, &["begin"]) && is_only(last, &["commit", "end"]) =>
+        {
+            within
+        }
+        all => all,
+    }
+}
+
+/// Returns whether a statement turns `PRAGMA defer_foreign_keys` on.
+pub(crate) fn defers_keys(sql: &str) -> bool {
+    let words = Vec::from_iter(words(sql).take(4));
+    let [pragma, name, _, value] = &words[..] else { return false };
+    pragma == "pragma" && name == "defer_foreign_keys" && is_on(value)
+}
+
+/// Returns whether a word is true as the value of a pragma.
+pub(crate) fn is_on(value: &str) -> bool {
+    let value = value.trim_matches('\'');
+    matches!(value, "on" | "yes" | "true") || value.parse().is_ok_and(|number: u32| number > 0)
+}
+
 fn is_trigger(sql: &str) -> bool {
     let is_optional = |word: &String| {
         matches!(word.as_str(), "explain" | "query" | "plan" | "temp" | "temporary")
@@ -140,6 +171,29 @@ pub(crate) fn parameters(sql: &str) -> impl Iterator<Item = &str> {
             return Some(&sql[span.start..name.map_or(span.end, |it| it.end)]);
         }
     })
+}
+
+/// Returns whether SQL calls a function of this name, which must be in lower case.
+pub(crate) fn calls(tokens: &[String], function: &str) -> bool {
+    tokens.array_windows().any(|[name, next]| name == function && next == "(")
+}
+
+/// Returns whether SQL resolves a conflict by `REPLACE`, and does not just call that function.
+pub(crate) fn replaces(sql: &str) -> bool {
+    let mut words = unquoted(sql).peekable();
+    while let Some(word) = words.next() {
+        if word.eq_ignore_ascii_case("replace") && words.peek() != Some(&"(") {
+            return true;
+        }
+    }
+    false
+}
+
+/// Returns the comments and white space before each token, and after the last.
+pub(crate) fn gaps(sql: &str) -> impl Iterator<Item = &str> {
+    let mut end = 0;
+    let all = spans(sql).chain(std::iter::once(sql.len()..sql.len()));
+    all.map(move |span| &sql[std::mem::replace(&mut end, span.end)..span.start])
 }
 
 pub(crate) fn tokens(sql: &str) -> Vec<String> {

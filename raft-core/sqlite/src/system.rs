@@ -1,11 +1,24 @@
-//! The permissions of a database's files. SQLite would let every user read a new database, and
-//! gives its WAL and journal the same mode. On Windows, files inherit those of their directory.
+//! The places and permissions of a database's files. SQLite would let every user read a new
+//! database, and gives its WAL and journal the same mode. On Windows, files inherit those of their
+//! directory.
 
 use std::fs::{File, OpenOptions};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
+
+/// Returns the directory in which SQLite keeps its temporary files, by the rule that it documents.
+pub(crate) fn temporary_directory() -> PathBuf {
+    if !cfg!(unix) {
+        return std::env::temp_dir();
+    }
+    let named = ["SQLITE_TMPDIR", "TMPDIR"].into_iter().filter_map(std::env::var_os);
+    let mut all =
+        named.map(PathBuf::from).chain(["/var/tmp", "/usr/tmp", "/tmp"].map(PathBuf::from));
+    all.find(|directory| directory.is_dir() && tempfile::tempfile_in(directory).is_ok())
+        .unwrap_or_else(|| ".".into())
+}
 
 /// Opens a file for writing. If `options` create it, only its owner has access.
 pub(crate) fn open_private(options: &mut OpenOptions, path: &Path) -> io::Result<File> {

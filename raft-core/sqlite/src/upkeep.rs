@@ -11,17 +11,17 @@
 //! A long read defeats an attempt. The next one comes at twice the size, with twice the patience.
 //! The WAL is thus bounded for reads of any finite length, and a single endless one costs little.
 
-use std::path::PathBuf;
+use std::mem;
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError, TryRecvError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
-use std::{fs, mem};
 
 use raft_core::Position;
 use rusqlite::{Connection, ErrorCode, Result};
 use tokio::sync::watch;
 
+use crate::disks::Spaces;
 use crate::error::Error;
 use crate::file::File;
 use crate::progress::Progress;
@@ -60,7 +60,6 @@ pub(crate) struct Upkeep {
 struct Keeper {
     shared: Arc<Shared>,
     db: Connection,
-    wal: PathBuf,
     progress: watch::Receiver<Progress>,
     stop: mpsc::Receiver<()>,
     /// Number of the commits that need no further look at the WAL.
@@ -80,14 +79,10 @@ impl Upkeep {
         shared: &Arc<Shared>,
         progress: watch::Receiver<Progress>,
     ) -> Result<Upkeep, Error> {
-        // SQLite puts the WAL beside the target of a link.
-        let mut wal = file.path.canonicalize().map_err(Error::io)?;
-        wal.as_mut_os_string().push("-wal");
         let (running, stop) = mpsc::channel();
         let keeper = Keeper {
             shared: Arc::clone(shared),
             db: file.reader()?,
-            wal,
             progress,
             stop,
             commits: 0,
@@ -137,14 +132,17 @@ impl Keeper {
             self.position = state.position;
             self.commanded_at = Instant::now();
         }
-        if state.commits > self.commits {
+        let has_changed = state.commits > self.commits;
+        if has_changed {
             self.commits = state.commits;
             checkpoint::run_beside_writes(&self.db)?;
             self.bound()?;
         }
+        let spaces = self.shared.disks.measure(has_changed.then_some(&self.db))?;
 
         if self.slow_look_at.elapsed() >= SLOW_PAUSE {
             self.slow_look_at = Instant::now();
+            self.watch_temporary_files(spaces);
             let free =
                 "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size";
             self.shared.disk.set_reusable_bytes(schema::number(&self.db, free)?.cast_unsigned());
@@ -153,6 +151,19 @@ impl Keeper {
             }
         }
         Ok(())
+    }
+
+    /// The node itself watches the disk of the database.
+    fn watch_temporary_files(&self, spaces: Option<Spaces>) {
+        let is_low =
+            |it: &Spaces| !it.are_one_disk() && it.temporary.free_bytes < it.temporary.mark_bytes;
+        let why = spaces.filter(is_low).map(|_| {
+            let directory = self.shared.disks.temporary.display();
+            format!("the disk of {directory} is low; enlarge it, or set SQLITE_TMPDIR to another")
+        });
+        if self.shared.report("sqlite-temporary-files", why.as_deref()) {
+            tracing::warn!(why, "SQLite lacks room for its temporary files; do as `why` says");
+        }
     }
 
     fn bound(&mut self) -> Result<()> {
@@ -175,7 +186,7 @@ impl Keeper {
             self.report(&format!(
                 "{} has grown to {} MiB, because a read stays open; end that read, which may be \
                  one of another program",
-                self.wal.display(),
+                self.shared.disks.wal.display(),
                 bytes >> 20
             ));
         }
@@ -208,7 +219,7 @@ impl Keeper {
         let (bytes, limit) = self.size_and_limit();
         if bytes > limit.min(IDLE_BYTES) {
             checkpoint::run_beside_writes(&self.db)?;
-            if checkpoint::truncate(&self.shared.writer().db)? {
+            if checkpoint::truncate(&self.shared.writer().db, Duration::ZERO)? {
                 self.recover();
             }
         }
@@ -216,7 +227,7 @@ impl Keeper {
     }
 
     fn size_and_limit(&self) -> (u64, u64) {
-        let bytes = fs::metadata(&self.wal).map_or(0, |it| it.len());
+        let bytes = self.shared.disks.wal_bytes();
         let room = self.shared.disk.free_bytes().saturating_add(bytes);
         (bytes, (room / DISK_SHARE).clamp(1 << 20, checkpoint::LIMIT_BYTES))
     }

@@ -1,25 +1,36 @@
 //! The one connection that changes a node's database.
 
 use std::fs::OpenOptions;
-use std::time::UNIX_EPOCH;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
-use raft_core::command::Protocol;
-use raft_core::internal::applied_in;
+use raft_core::Position;
+use raft_core::internal::{Circumstances, Level, applied_in};
 use raft_core::state_machine::{Entry, MachineError, RecordChanges, Records};
-use raft_core::{Context, Position};
 use rusqlite::TransactionBehavior::Immediate;
 use rusqlite::{Connection, Transaction};
 
 use crate::authorizer::Author;
-use crate::batch::{Batch, Findings};
+use crate::batch::{Apply, Batch, Explain, Findings, Harvest};
+use crate::changes::Notes;
+use crate::disks::{Disks, WRITE_MEMORY_BYTES};
 use crate::error::{Error, Failure, Rejected};
 use crate::file::File;
 use crate::guards::Guards;
 use crate::image::{self, Image};
-use crate::machine::{Input, Migration, SqliteMachine, new_seed};
+use crate::machine::{Definition, Migration, new_seed};
+use crate::raw::HeapCap;
 use crate::state::{self, State};
-use crate::{checkpoint, schema, system};
+use crate::terms::Occasion;
+use crate::{additions, checkpoint, schema, statistics, system, vetting};
+
+/// Memory for a batch that has met "full", and is repeated without the disk to learn the cause. An
+/// exhausted sequence fails long before that, and a full disk must not become a full memory.
+const DOUBT_BYTES: u64 = 128 << 20;
+
+/// Longest wait for readers, when the WAL is emptied for lack of room.
+const RELIEF_PATIENCE: Duration = Duration::from_millis(100);
 
 /// For commands. Nothing is written before the commit, so `apply` never meets a full disk, whose
 /// error it could ignore.
@@ -32,14 +43,32 @@ const SPILLING: &str = "PRAGMA cache_spill = ON; PRAGMA temp_store = FILE";
 
 pub(crate) struct Writer {
     pub(crate) db: Connection,
-    guards: Guards,
+    pub(crate) guards: Guards,
+    build: Definition,
     /// What the last transaction has left.
     pub(crate) state: State,
     /// SQLite's count of changes of the schema, when that was last found to be right.
     schema_version: i64,
     spills: bool,
     /// Whether the connection may differ from what the guards have last made of it.
-    is_stale: bool,
+    pub(crate) is_stale: bool,
+    /// Whether a trial has begun, and the connection has not been tidied since.
+    is_in_trial: bool,
+}
+
+/// What a committed batch has done.
+pub(crate) struct Applied {
+    pub(crate) replies: Vec<Bytes>,
+    pub(crate) findings: Findings,
+    pub(crate) harvest: Harvest,
+}
+
+/// How the entries of one batch are applied.
+pub(crate) struct Applying<'a> {
+    pub(crate) apply: Apply,
+    /// Whether somebody follows the changes.
+    pub(crate) takes_notes: bool,
+    pub(crate) explain: Explain<'a>,
 }
 
 impl Writer {
@@ -50,6 +79,7 @@ impl Writer {
             system::open_private(OpenOptions::new().create(true), &file.path).map_err(Error::io)?;
         }
         let mut db = file.open()?;
+        additions::check_no_temporary_objects(&db)?;
         let is_new = !state::exists(&db)?;
         if !is_new {
             state::check_format(&db)?;
@@ -70,7 +100,7 @@ impl Writer {
             state::create(&first)?;
         }
         state::check_schema(&first)?;
-        schema::drop_statistics(&first)?;
+        statistics::restore(&first)?;
         // A file of 0.1.4 lacks these indexes.
         if schema::keep_rowids(&first)? {
             state::record_schema(&first)?;
@@ -78,32 +108,46 @@ impl Writer {
         let (state, schema_version) = (State::read(&first)?, schema_version(&first)?);
         first.commit()?;
 
-        let commands =
-            if file.definition.is_limited { Author::Statements } else { Author::Command };
-        let guards = Guards::install(&mut db, commands)?;
-        Ok(Writer { db, guards, state, schema_version, spills: false, is_stale: false })
+        let guards = Guards::install(&mut db)?;
+        Ok(Writer {
+            db,
+            guards,
+            build: file.definition,
+            state,
+            schema_version,
+            spills: false,
+            is_stale: false,
+            is_in_trial: false,
+        })
     }
 
-    pub(crate) fn apply<M, P>(
+    /// Returns the names of the service's tables.
+    pub(crate) fn tables(&self) -> Arc<[Arc<str>]> {
+        self.guards.watch().tables()
+    }
+
+    pub(crate) fn apply(
         &mut self,
         entries: &[Entry],
         records: RecordChanges<'_>,
-    ) -> Result<(Vec<Bytes>, Findings), MachineError>
-    where
-        M: SqliteMachine,
-        P: Protocol<Command = Input<M::Command>, Reply = Result<M::Reply, Rejected>>,
-    {
+        Applying { apply, takes_notes, explain }: Applying<'_>,
+    ) -> Result<Applied, MachineError> {
         let may_migrate = entries.iter().any(|it| it.version > self.state.migrated.number);
-        let mut findings = Findings::new(may_migrate || self.guards.commands == Author::Statements);
+        let mut findings = Findings::new(may_migrate || self.build.is_limited);
+        let failed = |error: Error| MachineError::new(explain(error));
 
-        // This ends, because each entry causes at most two repetitions, and spilling one more.
-        let (replies, state, schema_version) = 'attempt: loop {
+        // This ends, because each write causes at most two repetitions, and spilling one more.
+        let (replies, harvest, state, schema_version) = 'attempt: loop {
             let last = self.state;
-            let mut batch = self.begin(&mut findings, may_migrate).map_err(MachineError::new)?;
+            let _cap =
+                findings.doubts_full.then(|| HeapCap::new(DOUBT_BYTES.min(*WRITE_MEMORY_BYTES)));
+            let mut batch = self.begin(&mut findings, may_migrate).map_err(failed)?;
+            batch.harvest.notes = takes_notes.then(Notes::default);
+
             let mut replies = Vec::with_capacity(entries.len());
             for entry in entries {
-                let at = Context::new(entry.position, entry.time_unix_ms, entry.version);
-                replies.push(entry.apply_typed::<P, _>(|input| batch.apply::<M>(input, &at))?);
+                batch.harvest.effects.push(0);
+                replies.push(apply(&mut batch, entry, explain)?);
                 if batch.db.is_autocommit() {
                     continue 'attempt;
                 }
@@ -112,12 +156,12 @@ impl Writer {
             let position = entries.last().map_or(last.position, |entry| entry.position);
             let state = State { commits: last.commits + 1, position, migrated: batch.migrated };
             let committed = commit(batch.db, &state, &records(&replies));
-            break (replies, state, committed.map_err(MachineError::new)?);
+            break (replies, batch.harvest, state, committed.map_err(|it| failed(it.into()))?);
         };
 
         (self.state, self.schema_version) = (state, schema_version);
         self.is_stale = false;
-        Ok((replies, findings))
+        Ok(Applied { replies, findings, harvest })
     }
 
     /// Runs those of a build's migrations that are pending, and undoes them. Returns the first
@@ -125,25 +169,38 @@ impl Writer {
     pub(crate) fn rehearse(
         &mut self,
         migrations: &[&str],
+        level: Level,
         mut observe: impl FnMut(&Connection) -> rusqlite::Result<()>,
     ) -> Option<Failure> {
         let mut findings = Findings::new(true);
         let mut number = self.state.migrated.number + 1;
-        let now_unix_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+        let time_unix_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+        let circumstances =
+            Circumstances { level, date_unix_ms: time_unix_ms, has_mixed_builds: false };
+        let is_utc = self.build.is_utc();
         let seed = new_seed();
 
         let mut attempt = || -> Result<Option<Option<Failure>>, Error> {
             let mut batch = self.begin(&mut findings, true)?;
+            batch.is_rehearsal = true;
+            let known = vetting::of_schema(&batch.db, batch.guards, is_utc)?;
             while let Some(next) = Migration::after(batch.migrated.number, migrations, seed) {
                 number = next.number;
-                let at =
-                    Context::new(Position { term: 0, index: number.into() }, now_unix_ms, number);
+                if let Some(why) = vetting::of_text(&next.sql) {
+                    return Err(Error::File(why.into()));
+                }
+                let position = Position { term: 0, index: number.into() };
+                let at = Occasion { position, time_unix_ms, version: number, circumstances };
                 match batch.migrate(Author::Script, &next, &at)? {
                     Rejected::Migrated => observe(&batch.db)?,
                     _ => return Ok(batch.findings.failure.take().map(Some)),
                 }
             }
-            Ok(Some(None))
+
+            // What is wrong already must not keep back the migration that mends something else.
+            let found = vetting::of_schema(&batch.db, batch.guards, is_utc)?;
+            let why = Vec::from_iter(found.difference(&known).map(String::as_str)).join("; ");
+            Ok(Some((!why.is_empty()).then_some(Failure { number, why })))
         };
         // As in `apply`, an attempt whose outcome is in doubt is repeated.
         let outcome = loop {
@@ -153,6 +210,43 @@ impl Writer {
         };
         // A full disk is a reason to keep the migration out of the log too.
         outcome.unwrap_or_else(|error| Some(Failure { number, why: error.to_string() }))
+    }
+
+    /// Begins a transaction that [`end_trial`](Writer::end_trial) rolls back.
+    pub(crate) fn begin_trial(&mut self) -> Result<(), Error> {
+        // Within the transaction, each trial would have to repeat this.
+        self.set_spills(true)?;
+        if self.is_stale {
+            self.guards.study(&self.db)?;
+            self.is_stale = false;
+        }
+
+        self.is_in_trial = true;
+        let mut findings = Findings::new(true);
+        let mut batch = self.begin(&mut findings, false)?;
+        batch.db.set_drop_behavior(rusqlite::DropBehavior::Ignore);
+        Ok(())
+    }
+
+    /// Undoes the trial, if one has begun. After a failure, the next batch stops the node.
+    pub(crate) fn end_trial(&mut self, disks: &Disks) {
+        if !std::mem::take(&mut self.is_in_trial) {
+            return;
+        }
+        if !self.db.is_autocommit() {
+            let _ = schema::cached(&self.db, "ROLLBACK").and_then(|mut it| it.execute([]));
+        }
+        let _ = self.relieve(disks);
+    }
+
+    /// Empties a WAL that is large for its disk. Its file would otherwise keep the room.
+    pub(crate) fn relieve(&self, disks: &Disks) -> rusqlite::Result<()> {
+        let bytes = disks.wal_bytes();
+        if bytes > 1 << 18 && disks.spaces().is_some_and(|it| bytes > it.store.free_bytes / 8) {
+            checkpoint::truncate(&self.db, RELIEF_PATIENCE)?;
+            disks.measure(None)?;
+        }
+        Ok(())
     }
 
     /// Replaces all content and all records in one transaction.
@@ -175,9 +269,10 @@ impl Writer {
         let db = loader.transaction_with_behavior(Immediate)?;
         schema::clear(&db)?;
         image.as_ref().map(|image| image.history.clone()).unwrap_or_default().write(&db)?;
+        let statistics = image.as_ref().map(|image| image.statistics.clone()).unwrap_or_default();
         image.map_or(Ok(()), |image| image.load(&db))?;
         schema::lock(&db)?;
-        state::record_schema(&db)?;
+        statistics::install(&db, &statistics)?;
         state::remove_records(&db)?;
         commit(db, &state, records)?;
 
@@ -191,12 +286,8 @@ impl Writer {
         findings: &'a mut Findings,
         may_migrate: bool,
     ) -> Result<Batch<'a>, Error> {
-        if findings.spills != self.spills {
-            // This may make SQLite forget the schema.
-            self.is_stale = true;
-            self.db.execute_batch(if findings.spills { SPILLING } else { IN_MEMORY })?;
-            self.spills = findings.spills;
-        }
+        self.set_spills(findings.spills)?;
+        self.is_stale |= findings.has_studied;
 
         // SQLite waits for a lock only if a transaction takes it before its first read.
         let db = Transaction::new_unchecked(&self.db, Immediate)?;
@@ -204,7 +295,7 @@ impl Writer {
         if schema_version(&db)? != self.schema_version {
             self.is_stale = true;
             state::check_schema(&db)?;
-            schema::drop_statistics(&db)?;
+            statistics::restore(&db)?;
         }
         if self.is_stale {
             self.guards.study(&db)?;
@@ -213,7 +304,25 @@ impl Writer {
         // A migration, and the study itself, may be rolled back with this attempt. So may the rows
         // that a table has read after `Guards::end_command`, and it would not be told.
         self.is_stale |= may_migrate || self.guards.watch().traits.has_vocabulary;
-        Ok(Batch { db, guards: &self.guards, migrated: self.state.migrated, findings })
+        Ok(Batch {
+            db,
+            guards: &self.guards,
+            build: self.build,
+            migrated: self.state.migrated,
+            findings,
+            harvest: Harvest::default(),
+            is_rehearsal: false,
+        })
+    }
+
+    fn set_spills(&mut self, spills: bool) -> rusqlite::Result<()> {
+        if spills != self.spills {
+            // This makes SQLite drop the temporary objects.
+            self.is_stale = true;
+            self.db.execute_batch(if spills { SPILLING } else { IN_MEMORY })?;
+            self.spills = spills;
+        }
+        Ok(())
     }
 }
 

@@ -20,6 +20,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _};
 use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
+use raft_core_wire::position::Position;
 use tokio::time::Instant;
 
 use crate::config::SNAPSHOT_ENTRIES;
@@ -38,7 +39,7 @@ use crate::consensus::apply::snapshots::build::{
 use crate::consensus::apply::snapshots::replay_cost::ReplayCost;
 use crate::consensus::apply::transaction::{Committed, Transaction};
 use crate::consensus::divergence::history::{
-    Sums, add_commands, add_portable, add_replies, add_states,
+    Sums, add_commands, add_effects, add_portable, add_replies, add_states,
 };
 use crate::consensus::divergence::replay_check::ReplayCheck;
 use crate::consensus::machine::worker::Machine;
@@ -235,7 +236,7 @@ impl Applier {
         // The checksum of the commands is one of the records that the transaction stores.
         let mut sums = self.sum_commands(&decided.entries);
         let transaction = self.transaction(decided, membership, last);
-        let Committed { mut decided, sessions, skipped, replies, states, check } =
+        let Committed { mut decided, sessions, skipped, replies, states, effects, check } =
             self.commit(transaction, responders.len()).await?;
 
         // A changed reply must stop the node before anybody sees it.
@@ -248,6 +249,7 @@ impl Applier {
 
         add_replies(&mut sums, &replies, self.machine.typed.as_deref());
         add_portable(&mut sums, &decided.entries, &replies, self.machine.typed.as_deref());
+        add_effects(&mut sums, &effects);
         add_states(&mut sums, &states);
         self.progress.add_sums(sums, last.index, &self.observer);
         self.engine_state.sessions.keep(&sessions, &replies);
@@ -255,6 +257,8 @@ impl Applier {
         if let Some(command) = decided.entries.iter().rfind(|entry| !entry.enables_strict_mode) {
             self.progress.last_command.store(command.position.index, Ordering::Relaxed);
         }
+
+        self.compare_rows(&mut decided, position(last)).await?;
 
         // The new position wakes readers and subscribers, who rely on all of the above. Callers
         // come after it, so that their next read on this node includes their write.
@@ -266,6 +270,18 @@ impl Applier {
         // This comes last, so that no caller of the batch waits for it.
         if let Some(store) = &self.progress.store {
             store.write_if_full().await;
+        }
+        Ok(())
+    }
+
+    /// Takes part in the comparison of all rows, as the entries of an applied batch ask.
+    async fn compare_rows(&self, decided: &mut DecidedBatch, last: Position) -> io::Result<()> {
+        let rows = &self.progress.rows;
+        decided.row_sums.drain(..).for_each(|sums| rows.receive(sums));
+        if decided.compares_rows.is_some_and(|cluster| rows.is_of(cluster))
+            && let Some(sums) = self.machine.run(|machine| machine.internal().sum_rows()).await?
+        {
+            rows.begin(last, sums);
         }
         Ok(())
     }
@@ -320,7 +336,9 @@ impl Applier {
         let took = given.elapsed();
         self.observer.metrics.apply.time(took);
         self.progress.pace().add(Pace::of(Load { commands: entries, bytes }, took));
-        self.add_replay_cost(entries, worked.saturating_add(self.machine.added_time(entries)));
+        let worked = worked.saturating_add(self.machine.added_time(entries));
+        self.progress.busy_micros.fetch_add(worked.as_micros() as u64, Ordering::Relaxed);
+        self.add_replay_cost(entries, worked);
         Ok(committed)
     }
 
@@ -377,7 +395,9 @@ impl RaftStateMachine<TypeConfig> for Applier {
             decided.map_err(|why| self.undecided(why))?;
             batch.responders.push(responder);
 
-            if batch.responders.len() >= self.batch_size.entries() || batch.bytes >= BATCH_BYTES {
+            let is_full =
+                batch.responders.len() >= self.batch_size.entries() || batch.bytes >= BATCH_BYTES;
+            if is_full || batch.decided.compares_rows.is_some() {
                 self.apply_batch(batch).await?;
                 batch = self.next_batch();
             }

@@ -7,6 +7,9 @@ use telegraph_proto::raft::KeyLimits;
 use tokio::sync::watch;
 
 use crate::consensus::Engine;
+use crate::consensus::adapter::log::id_of;
+use crate::consensus::adapter::types::position;
+use crate::consensus::divergence::rows::RowComparison;
 use crate::consensus::peers::catch_up::{Report, Standing};
 use crate::consensus::sessions::keys::growth::Usage;
 use crate::consensus::start::kept_store::KeptStore;
@@ -19,6 +22,21 @@ impl Engine {
         let history = &self.progress.history;
         let fence = &self.guards.fence;
         self.progress.audit.step(self.view.us(), self.term(), &self.members(), history, fence);
+    }
+
+    pub(crate) fn row_comparison(&self) -> &RowComparison {
+        &self.progress.rows
+    }
+
+    /// Returns the time for which the state machine has applied entries since the start.
+    pub(crate) fn busy_micros(&self) -> u64 {
+        self.progress.busy_micros.load(Ordering::Relaxed)
+    }
+
+    /// Returns the position of the last entry in this node's log.
+    pub(crate) fn last_logged(&self) -> Position {
+        let logged = self.log.store().state().last.map(|last| position(id_of(last)));
+        logged.max(*self.progress.applied.borrow()).unwrap_or_default()
     }
 
     /// Returns whether this node keeps up with its cluster. A leader gets no reports, so each call

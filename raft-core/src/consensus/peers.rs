@@ -6,4 +6,5 @@
 
 pub(crate) mod catch_up;
 pub(crate) mod leader_contact;
+pub(crate) mod stores;
 pub(crate) mod tracker;

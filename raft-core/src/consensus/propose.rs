@@ -211,6 +211,10 @@ impl Applying for Engine {
         let applied = self.progress.applied.borrow().map_or(0, |last| last.index);
         logged.saturating_sub(applied) as usize
     }
+
+    fn room(&self) -> usize {
+        self.ordinary_room() as usize
+    }
 }
 
 fn admit(outbox: &Outbox, result: &mut ClientWriteResult<TypeConfig>) {

@@ -104,7 +104,14 @@ impl Node {
         &self,
         timeout: Duration,
     ) -> Result<Result<Position, ReadError>, BackupError> {
-        match self.wait_for_read(ReadLevel::Linearizable, timeout).await {
+        let mut confirmed = self.wait_for_read(ReadLevel::Linearizable, timeout).await;
+        if confirmed.is_ok() {
+            Box::pin(self.internal().compare_before_backup()).await;
+            if self.internal().is_fenced() {
+                confirmed = Err(ReadError::Fenced);
+            }
+        }
+        match confirmed {
             Err(ReadError::Stopped(reason)) => Err(OperatorError::Stopped(reason).into()),
             other => Ok(other),
         }
@@ -163,6 +170,7 @@ impl Node {
     /// ```
     #[doc(alias("snapshot_save", "export_snapshot"))]
     pub async fn backup(&self, to: impl Into<PathBuf>) -> Result<BackupSummary, BackupError> {
+        Box::pin(self.internal().compare_before_backup()).await;
         self.take_snapshot().await?;
         let (files, identity) =
             (self.running.files.clone(), self.running.members.registry.identity());

@@ -7,6 +7,7 @@ use raft_core_wire::schema::Schema;
 use crate::node::{Node, NodeInternals};
 use crate::runtime::task_errors::TaskErrors;
 use crate::types::build_id::BuildId;
+use crate::types::level::Level;
 
 /// Condition of a node's disk and data, as [`Node::storage_health`] returns it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -114,7 +115,8 @@ impl NodeInternals<'_> {
     /// Runs the store's pending migrations and undoes them. Fails with the reason why they must not
     /// enter the log.
     pub async fn rehearse_migrations(self) -> Result<(), String> {
-        let rehearsed = self.running.machine.run(|machine| machine.internal().rehearse()).await;
+        let rehearsed =
+            self.running.machine.run(|machine| machine.internal().rehearse(Level::PRESENT)).await;
         match rehearsed.map_err(|error| error.to_string())? {
             Some(obstacle) => Err(obstacle.to_string()),
             None => Ok(()),

@@ -6,6 +6,7 @@ mod certificate;
 mod clock;
 mod disk;
 mod distance;
+mod effort;
 mod fence;
 mod hold;
 mod lagging;

@@ -38,7 +38,7 @@ use crate::node::parts::NodeParts;
 use crate::node::running::Running;
 use crate::node::shutdown::Shutdown;
 use crate::node::storage::NodeStorage;
-use crate::node::{formation, monitor, serve};
+use crate::node::{comparisons, disk_at_start, formation, monitor, serve};
 use crate::proposals::forward::Forward;
 use crate::proposals::proposer::Proposer;
 use crate::proposals::streams::ProposeStreams;
@@ -47,7 +47,7 @@ use crate::reads::queries::QueryRunner;
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::tasks::TaskSet;
 use crate::server::Service;
-use crate::state_machine::OnDiskStateMachine;
+use crate::state_machine::{MachineError, OnDiskStateMachine};
 use crate::transport::channels::Channels;
 use crate::transport::listener::{self, ConnectionLimits};
 use crate::transport::socket::Socket;
@@ -55,6 +55,7 @@ use crate::types::build_id::BuildId;
 use crate::types::changed_reply::{AcceptedChanges, BUILDS_VARIABLE, POSITION_VARIABLE};
 use crate::types::membership::MemberRecord;
 use crate::types::status::{Role, Status};
+use crate::types::store_link::StoreLink;
 use crate::types::timers::WakeUp;
 
 /// Starts a node. If a step fails, the earlier ones are undone.
@@ -135,6 +136,7 @@ pub(crate) async fn start(
     running.observer.set_leader_priority(running.config.leader_priority);
 
     start_founding(&running);
+    comparisons::start(&running);
     if has_timers {
         start_timers(&running, wake_ups);
     }
@@ -271,6 +273,7 @@ impl Starting {
         members: &MemberClient,
     ) -> Result<Engine, StartError> {
         debug_assert!(self.storage.lost_vote.is_none(), "the node must not vote twice in a term");
+        self.link_store(machine).await?;
         let engine = Engine::start(&self.config, self.engine_parts(machine, members)).await?;
 
         // The engine cannot see who reads a store of the application's own.
@@ -286,6 +289,19 @@ impl Starting {
             return Err(error);
         }
         Ok(engine)
+    }
+
+    async fn link_store(&self, machine: &Machine) -> Result<(), StartError> {
+        let marks = disk_at_start::marks(&self.config);
+        let is_new_build = self.storage.new_build.is_some();
+        let link = Arc::new(StoreLink::new(is_new_build, move |total| marks.low_bytes(total)));
+
+        let offered = Arc::clone(&link);
+        let is_taken = machine.run(|machine| machine.internal().link_to(offered)).await;
+        if is_taken.map_err(MachineError::from)?? {
+            let _ = self.storage.observer.store.set(link);
+        }
+        Ok(())
     }
 
     async fn record_types(&self) -> Result<(), StartError> {

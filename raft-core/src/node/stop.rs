@@ -2,14 +2,22 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use raft_core_wire::stop_reason::StopReason;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::node::Node;
 use crate::node::shutdown::StopRequest;
+use crate::types::read_level::ReadLevel;
 use crate::types::status::Role;
+
+/// Time in which a leader notices a follower's report.
+const PARTING_PAUSE: Duration = Duration::from_millis(20);
+
+/// Longest time for which a stop waits for the entries that the leader has already logged.
+const PARTING_LIMIT: Duration = Duration::from_secs(2);
 
 impl Node {
     /// Shuts the node down: transfers leadership if this node leads, flushes the log, stops all
@@ -31,7 +39,7 @@ impl Node {
     /// ```
     #[doc(alias("stop", "close"))]
     pub async fn shutdown(&self) -> Result<(), StopReason> {
-        self.leave_leadership().await;
+        self.leave().await;
         self.close().await
     }
 
@@ -45,7 +53,7 @@ impl Node {
     /// with [`std::process::exit`].
     pub async fn shutdown_within(&self, limit: Duration) -> Result<(), StopReason> {
         let in_order = async {
-            let _ = timeout(limit / 2, self.leave_leadership()).await;
+            let _ = timeout(limit / 2, self.leave()).await;
             self.close().await
         };
         timeout(limit, in_order).await.unwrap_or_else(|_| {
@@ -59,6 +67,28 @@ impl Node {
             }
             Err(StopReason::Failed(Arc::new(io::Error::new(io::ErrorKind::TimedOut, why))))
         })
+    }
+
+    async fn leave(&self) {
+        self.leave_leadership().await;
+        let _ = timeout(PARTING_LIMIT, Box::pin(self.apply_commands_for_this_build())).await;
+    }
+
+    /// Tells the leader that this member may come back with another build, and applies what it has
+    /// logged before. Such commands may compare results that only equal builds have alike.
+    async fn apply_commands_for_this_build(&self) {
+        let Some(store) = self.running.observer.store.get() else { return };
+        let is_alone = self.running.engine.other_members().is_empty();
+        if store.room().is_none() || is_alone || self.status().leader.is_none() {
+            return;
+        }
+
+        store.is_leaving.store(true, Ordering::Relaxed);
+        // After the first round the leader knows, and after the second its older entries are here.
+        for _ in 0..2 {
+            sleep(PARTING_PAUSE).await;
+            let _ = self.wait_for_read(ReadLevel::Linearizable, PARTING_LIMIT).await;
+        }
     }
 
     async fn leave_leadership(&self) {

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 
 use crate::consensus::Engine;
 use crate::consensus::admission::in_flight::Permit;
+use crate::consensus::propose::Submitted;
 use crate::types::entry_kind::EngineEntry;
 
 /// Longest pause between two attempts to submit the entry.
@@ -20,14 +21,14 @@ pub(crate) struct Founding {
     engine: Engine,
     /// Whether the rules are not settled yet, as far as this node knows.
     is_open: AtomicBool,
-    /// Last term in which this node has submitted the entry. Commands wait for the lock.
-    submitted_in: Mutex<u64>,
+    /// The last entry that this node has submitted, and its term. Commands wait for the lock.
+    last: Mutex<Option<(u64, Submitted)>>,
 }
 
 impl Founding {
     pub(crate) fn new(engine: Engine, keep_old_rules: bool) -> Founding {
         let is_open = (!keep_old_rules).into();
-        Founding { engine, is_open, submitted_in: Mutex::new(0) }
+        Founding { engine, is_open, last: Mutex::default() }
     }
 
     /// Switches as soon as this node leads.
@@ -55,7 +56,7 @@ impl Founding {
     /// submits from now on.
     pub(crate) async fn switch(&self) -> bool {
         let engine = &self.engine;
-        let mut submitted_in = self.submitted_in.lock().await;
+        let mut last = self.last.lock().await;
         // Only a leader that has applied an entry of its term knows the whole history.
         let applied_term = engine.applied().borrow().map(|last| last.term);
         if engine.has_new_rules() {
@@ -66,13 +67,16 @@ impl Founding {
             return false;
         };
 
-        // The entry has no time, so that log time still begins with the first command.
-        let entry = EngineEntry::NewRules.command();
-        if *submitted_in != term
-            && engine.submit(&entry, Some(term), Permit::unlimited()).await.is_ok()
-        {
-            *submitted_in = term;
+        // Consensus may refuse an entry within the term, as when a quorum is silent for a moment.
+        last.take_if(|(submitted_in, submitted)| {
+            *submitted_in != term || matches!(engine.try_answer(submitted), Some(Err(_)))
+        });
+        if last.is_none() {
+            // The entry has no time, so that log time still begins with the first command.
+            let entry = EngineEntry::NewRules.command();
+            let submitted = engine.submit(&entry, Some(term), Permit::unlimited()).await;
+            *last = submitted.ok().map(|submitted| (term, submitted));
         }
-        *submitted_in == term
+        last.is_some()
     }
 }

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use prost::Message as _;
 use raft_core_wire::allowance::allowance;
 use raft_core_wire::applied::Applied;
 use raft_core_wire::codec::{with_nesting_levels, within_limits};
@@ -13,14 +14,15 @@ use raft_core_wire::error::ProposeError;
 use raft_core_wire::limits::NESTING_LEVELS;
 use raft_core_wire::member::{Member, NodeId};
 use raft_core_wire::rpc::propose::Patience;
-use telegraph_proto::raft::Command;
+use telegraph_proto::raft::turn::Step;
+use telegraph_proto::raft::{Command, Turn};
 use tokio::sync::mpsc;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::config::Config;
 use crate::consensus::Engine;
-use crate::consensus::admission::in_flight::{InFlight, Permit};
+use crate::consensus::admission::in_flight::{Claim, InFlight, Permit};
 use crate::consensus::admission::outbox::Outboxes;
 use crate::consensus::admission::pace::Load;
 use crate::consensus::admission::refusal::NotLeading;
@@ -30,11 +32,13 @@ use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::proposals::founding::Founding;
 use crate::proposals::key_limits::LimitsGate;
+use crate::proposals::level::LevelGate;
 use crate::proposals::line::{Line, Offer, Pending, Waiter};
 use crate::runtime::tasks::TaskSet;
 use crate::storage::disk_space::LowDisk;
 use crate::types::checked_types::CheckedTypes;
 use crate::types::entry_kind::{EngineEntry, EntryKind};
+use crate::types::level::Level;
 use crate::types::typed_support::{FreesSpace, TypedSupport};
 
 /// Time for which commands wait until the versions that voters have reported are in the log.
@@ -71,6 +75,7 @@ pub(crate) struct Proposer {
     pub(crate) awaits_strict_mode: AtomicBool,
     pub(crate) founding: Arc<Founding>,
     limits_gate: LimitsGate,
+    level_gate: LevelGate,
     awaited_versions: Mutex<Option<(Awaited, Instant)>>,
 }
 
@@ -98,6 +103,7 @@ impl Proposer {
             typed,
             frees_space: machine.frees_space,
             limits_gate: LimitsGate::default(),
+            level_gate: LevelGate::default(),
             awaited_versions: Mutex::default(),
             in_flight: InFlight::new(Load { commands, bytes }, usual),
             outboxes: Outboxes::new(),
@@ -186,20 +192,27 @@ impl Proposer {
             Ok(time_unix_ms) => time_unix_ms,
             Err(why) => return Pending::Answered(Err(why)),
         };
-        if self.holds_back(kind) {
+        if self.holds_back(kind) || self.lacks_rules_for(kind).await {
             return Pending::Answered(Err(NotLeading::NotNow));
-        }
-        if self.founding.is_open() {
-            // Before the switch, a key would be taken for a session that nobody has opened.
-            let has_switched = Box::pin(self.founding.switch()).await;
-            if !has_switched && matches!(kind, EntryKind::Keyed { .. }) {
-                return Pending::Answered(Err(NotLeading::NotNow));
-            }
         }
         // Members and clients of 0.2.0 send this beside each keyed command. It needs no log entry.
         if let EntryKind::KeyOpening(_) = kind {
             let applied = self.engine.applied().borrow().unwrap_or_default();
             return Pending::Answered(Ok(Ok(Applied::new(applied, Bytes::new(), false))));
+        }
+
+        let opened =
+            if kind.is_of_service() { self.level_gate.open(&self.engine).await } else { Ok(false) };
+        let is_at_level = match opened {
+            Ok(is_at_level) => is_at_level,
+            Err(why) => return Pending::Answered(Err(why)),
+        };
+        if let Some(turn) = command.turn.filter(|turn| turn.step() != Step::Use) {
+            return self.serve_turn(turn, offer, permit);
+        }
+        // The leader's own commands, such as migrations, take no turn.
+        if is_at_level && command.turn.is_none() && offer.term.is_none() && self.needs_turns() {
+            return Pending::Answered(Ok(Err(ProposeError::LowDisk)));
         }
 
         let mut permit = match self.accept(command, kind, permit) {
@@ -214,20 +227,32 @@ impl Proposer {
             Err(error) => return Pending::Answered(Ok(Err(error))),
         };
 
-        // The opening of a session is no work for the state machine, so it need not wait.
-        if kind.is_of_service() && !permit.enter(offer.deadline, &self.engine) {
-            let (waiter, pending) = Waiter::new(offer, permit);
-            if waiter.is_patient() && self.in_flight.is_crowded() {
-                return Pending::Answered(Ok(Err(ProposeError::Overloaded)));
-            }
-            // If the node has stopped, the caller learns that from the dropped waiter.
-            let _ = self.line.send(waiter);
-            return pending;
+        // The opening of a session is no work for the state machine, but it would spoil a turn.
+        permit.claim = command.turn.map_or(Claim::None, |turn| Claim::Uses(turn.id));
+        let must_enter = kind.is_of_service() || self.in_flight.has_turn();
+        if must_enter && !permit.enter(offer.deadline, &self.engine) {
+            return self.line_up(offer, permit);
         }
 
-        let Offer { command, term, outbox, .. } = offer;
-        let serving_since_unix_ms = self.engine.serving_since(time_unix_ms);
-        let command = Command { time_unix_ms, decodable, serving_since_unix_ms, ..command };
+        let command = Command {
+            time_unix_ms,
+            decodable,
+            serving_since_unix_ms: self.engine.serving_since(time_unix_ms),
+            date_unix_ms: if is_at_level { self.engine.stamped_date() } else { 0 },
+            has_mixed_builds: is_at_level && self.engine.has_mixed_builds(),
+            ..offer.command
+        };
+        self.append(Offer { command, ..offer }, kind, permit).await
+    }
+
+    /// Passes a command to consensus, once it has its stamps and may enter the log.
+    async fn append(&self, offer: Offer, kind: EntryKind, permit: Permit) -> Pending {
+        let Offer { mut command, term, outbox, .. } = offer;
+        let turn = command.turn.take();
+        if let Some(Turn { needed_bytes: bytes @ 1.., .. }) = turn {
+            self.engine.expect_need(bytes);
+        }
+
         let submitted = match kind {
             EntryKind::Engine(EngineEntry::KeyLimits(limits)) => {
                 let gate = &self.limits_gate;
@@ -235,10 +260,52 @@ impl Proposer {
             }
             _ => self.engine.submit_for(outbox, &command, term, permit).await,
         };
+        // This comes last, so that the commands that have waited follow this one in the log.
+        if let Some(Turn { id, is_last: true, .. }) = turn {
+            self.in_flight.end_turn(id);
+        }
         match submitted {
             Ok(submitted) => Pending::Submitted(submitted),
             Err(why) => Pending::Answered(Err(why)),
         }
+    }
+
+    fn line_up(&self, offer: Offer, permit: Permit) -> Pending {
+        let (waiter, pending) = Waiter::new(offer, permit);
+        if waiter.is_patient() && self.in_flight.is_crowded() {
+            return Pending::Answered(Ok(Err(ProposeError::Overloaded)));
+        }
+        // If the node has stopped, the caller learns that from the dropped waiter.
+        let _ = self.line.send(waiter);
+        pending
+    }
+
+    /// Begins, renews or ends a turn. None of that is an entry.
+    fn serve_turn(&self, turn: Turn, offer: Offer, permit: Option<Permit>) -> Pending {
+        let refused = |error| Pending::Answered(Ok(Err(error)));
+        let mut reply = Bytes::new();
+        match turn.step() {
+            Step::Take if self.low_disk.refuses_all() => return refused(ProposeError::LowDisk),
+            Step::Take => {
+                let Some(mut permit) = permit.or_else(|| self.in_flight.admit(0)) else {
+                    return refused(ProposeError::Overloaded);
+                };
+                permit.claim = Claim::Takes(turn.id);
+                if !permit.enter(offer.deadline, &self.engine) {
+                    return self.line_up(offer, permit);
+                }
+                reply = self.engine.turn_grant().encode_to_vec().into();
+            }
+            Step::Keep => self.in_flight.keep_turn(turn.id),
+            Step::End | Step::Use => self.in_flight.end_turn(turn.id),
+        }
+        Pending::Answered(Ok(Ok(Applied::new(self.engine.last_logged(), reply, false))))
+    }
+
+    /// Returns whether the store takes turns, and the room is too short for a command without one.
+    fn needs_turns(&self) -> bool {
+        let room = self.engine.ordinary_room();
+        room == 0 || (room < u32::MAX && self.low_disk.refuses())
     }
 
     /// Waits for the answer to a submitted command. Cancel safe.
@@ -310,13 +377,24 @@ impl Proposer {
 
     /// Returns whether only a member may propose a command.
     pub(crate) fn is_for_members(&self, command: &Command) -> bool {
-        EntryKind::of(command).is_of_engine()
+        let kind = EntryKind::of(command);
+        kind.is_of_engine()
+            || kind.level() > Level::FIRST
+            || command.turn.is_some()
             || self.typed.as_ref().is_some_and(|typed| (typed.is_for_members)(&command.payload))
     }
 
     /// Looks up a member by its id.
     pub(crate) fn member(&self, id: Option<NodeId>) -> Option<Member> {
         self.registry.member(id?)
+    }
+
+    /// Switches to the present rules for keys if that is due. Before the switch, a key would be
+    /// taken for a session that nobody has opened.
+    async fn lacks_rules_for(&self, kind: EntryKind) -> bool {
+        self.founding.is_open()
+            && !Box::pin(self.founding.switch()).await
+            && matches!(kind, EntryKind::Keyed { .. })
     }
 
     /// Returns whether an entry has to wait, although this node leads.
@@ -327,7 +405,11 @@ impl Proposer {
                 && !self.low_disk.refuses()
         };
         let takes_no_command = || self.engine.guards().refuse_commands() || awaits_strict_mode();
-        self.engine.may_hand_over_backlog() || (kind.is_of_service() && takes_no_command())
+        // These have no permit of this leader, with which they could wait in the line.
+        let would_spoil_turn = kind.is_of_engine() && self.in_flight.has_turn();
+        self.engine.may_hand_over_backlog()
+            || would_spoil_turn
+            || (kind.is_of_service() && takes_no_command())
     }
 
     /// Returns `true` if a command should wait, because the voters that hold its version back may

@@ -56,6 +56,10 @@ enum TaskFailed {
 /// Creates the span for the log lines of a node at every level. The node's id, its name and its
 /// cluster are added once they are known.
 pub(crate) fn node_span() -> Span {
+    // Without a subscriber, `log` would get the span itself as an error.
+    if !tracing::span_enabled!(tracing::Level::ERROR) {
+        return Span::none();
+    }
     tracing::error_span!("node", node_id = Empty, name = Empty, cluster_id = Empty)
 }
 

@@ -1,7 +1,7 @@
 //! Collects measurements, events and faults from all parts of a node.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use raft_core_base::disk::Space;
@@ -17,6 +17,7 @@ use crate::telemetry::event::Event;
 use crate::telemetry::events::Events;
 use crate::telemetry::metrics::Metrics;
 use crate::types::blocked_timers::Blockage;
+use crate::types::store_link::StoreLink;
 
 /// Measurements, events, disk state and fatal error of a node; cheap to clone. All clones share the
 /// same state.
@@ -30,6 +31,8 @@ pub(crate) struct Observer {
     pub(crate) task_errors: TaskErrors,
     /// Free disk space, and whether it is too low.
     pub(crate) low_disk: Arc<LowDisk>,
+    /// Set at the start, if the store takes the link.
+    pub(crate) store: Arc<OnceLock<Arc<StoreLink>>>,
     /// Whether this node's calls reach a quorum but not the leader.
     pub(crate) misses_leader: Arc<AtomicBool>,
     /// Id of the leader that answers this node's calls; 0 if there is none.
@@ -67,6 +70,7 @@ impl Default for Observer {
             metrics,
             task_errors: TaskErrors::default(),
             low_disk: Arc::default(),
+            store: Arc::default(),
             misses_leader: Arc::default(),
             reached_leader: Arc::default(),
             handed_over_until: watch::Sender::new(None),

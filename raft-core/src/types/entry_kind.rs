@@ -4,7 +4,10 @@
 //! this file knows the fields that tell them apart.
 
 use bytes::Bytes;
+use prost::Message as _;
 use raft_core_wire::command::Command;
+use raft_core_wire::member::ClusterId;
+use raft_core_wire::position::Position;
 use raft_core_wire::rpc::propose::wire_command;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::command::EngineEntry as WireEntry;
@@ -23,7 +26,7 @@ pub(crate) enum EntryKind {
     /// A command of the service in a session.
     InSession(SessionStamp),
     /// A command of the service under an idempotency key.
-    Keyed { stamp: SessionStamp, request_hash: Option<u64> },
+    Keyed { stamp: SessionStamp, request_hash: Option<u64>, supersedes: Option<Position> },
     /// The opening of a session.
     Opening(SessionStamp),
     /// The opening of a key's session, which only a cluster without a table of keys needs.
@@ -47,6 +50,10 @@ pub(crate) enum EngineEntry {
     NewRules,
     /// Lets entries of this level follow.
     BeginLevel(Level),
+    /// Lets each member of this cluster sum all its rows.
+    CompareRows(ClusterId),
+    /// Tells of one member's sums, which [`row_sums`] reads.
+    RowSums,
 }
 
 /// Identifies a command within a session.
@@ -62,8 +69,15 @@ pub(crate) struct SessionStamp {
 
 impl EntryKind {
     pub(crate) fn of(command: &proto::Command) -> EntryKind {
-        if let Some(WireEntry::BeginsLevel(level)) = command.engine_entry {
-            return EntryKind::Engine(EngineEntry::BeginLevel(Level(level)));
+        if let Some(entry) = &command.engine_entry {
+            return EntryKind::Engine(match entry {
+                WireEntry::BeginsLevel(level) => EngineEntry::BeginLevel(Level(*level)),
+                WireEntry::ComparesRows(cluster) => {
+                    let id: [u8; 16] = cluster.as_ref().try_into().unwrap_or_default();
+                    EngineEntry::CompareRows(id.into())
+                }
+                WireEntry::RowSums(_) => EngineEntry::RowSums,
+            });
         }
 
         // The entries of the first level are flags of the session.
@@ -79,6 +93,7 @@ impl EntryKind {
             accepts_clock,
             enables_strict_mode,
             enables_rules,
+            supersedes,
         } = *session;
         let Ok(client) = client_id.as_ref().try_into() else { return EntryKind::Tick };
 
@@ -94,10 +109,11 @@ impl EntryKind {
         }
 
         let stamp = SessionStamp { client, sequence, lowest_unacknowledged };
+        let supersedes = supersedes.map(|proto::Position { term, index }| Position { term, index });
         match (sequence, is_key) {
             (0, false) => EntryKind::Opening(stamp),
             (0, true) => EntryKind::KeyOpening(stamp),
-            (1, true) => EntryKind::Keyed { stamp, request_hash },
+            (1, true) => EntryKind::Keyed { stamp, request_hash, supersedes },
             _ => EntryKind::InSession(stamp),
         }
     }
@@ -116,6 +132,8 @@ impl EntryKind {
     pub(crate) fn level(self) -> Level {
         match self {
             EntryKind::Engine(EngineEntry::BeginLevel(level)) => level,
+            EntryKind::Engine(EngineEntry::CompareRows(_) | EngineEntry::RowSums)
+            | EntryKind::Keyed { supersedes: Some(_), .. } => Level(1),
             _ => Level::FIRST,
         }
     }
@@ -145,12 +163,30 @@ impl EngineEntry {
             EngineEntry::NewRules => session.enables_rules = RULES,
             EngineEntry::BeginLevel(level) => {
                 command.engine_entry = Some(WireEntry::BeginsLevel(level.0));
-                // A leader of 0.2.0 refuses this version. It would overlook the field above.
-                command.version = u32::MAX;
             }
+            EngineEntry::CompareRows(cluster) => {
+                command.engine_entry = Some(WireEntry::ComparesRows(cluster.into()));
+            }
+            EngineEntry::RowSums => command.engine_entry = Some(WireEntry::RowSums(Bytes::new())),
+        }
+        if command.engine_entry.is_some() {
+            // A leader of 0.2.0 refuses this version. It would overlook that field.
+            command.version = u32::MAX;
         }
         proto::Command { session: Some(session), ..command }
     }
+}
+
+/// Returns the command that tells of a member's sums.
+pub(crate) fn with_row_sums(sums: &proto::RowSums) -> proto::Command {
+    let engine_entry = Some(WireEntry::RowSums(sums.encode_to_vec().into()));
+    proto::Command { engine_entry, ..EngineEntry::RowSums.command() }
+}
+
+/// Reads the sums of such a command.
+pub(crate) fn row_sums(command: &proto::Command) -> Option<proto::RowSums> {
+    let Some(WireEntry::RowSums(sums)) = &command.engine_entry else { return None };
+    proto::RowSums::decode(&**sums).ok()
 }
 
 /// Returns the command of an [`EntryKind::Tick`], without its times.
@@ -160,8 +196,6 @@ pub(crate) fn tick() -> proto::Command {
 
 #[cfg(test)]
 mod tests {
-    use prost::Message as _;
-
     use super::*;
 
     #[test]
@@ -195,7 +229,8 @@ mod tests {
         assert_eq!(kind(0, false), EntryKind::Opening(stamp(0)));
         assert_eq!(kind(0, true), EntryKind::KeyOpening(stamp(0)));
         assert_eq!(kind(1, false), EntryKind::InSession(stamp(1)));
-        assert_eq!(kind(1, true), EntryKind::Keyed { stamp: stamp(1), request_hash: None });
+        let keyed = EntryKind::Keyed { stamp: stamp(1), request_hash: None, supersedes: None };
+        assert_eq!(kind(1, true), keyed);
         assert_eq!(kind(2, true), EntryKind::InSession(stamp(2)));
     }
 }

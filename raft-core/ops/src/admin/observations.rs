@@ -86,7 +86,10 @@ fn log_time(node: &Node, Program { command, noun, .. }: Program) -> Option<Check
     let time = node.log_time().filter(|it| it.gap_ms.unsigned_abs() > NOTABLE_GAP_MS)?;
     let (side, remedy) = match time.gap_ms > 0 {
         true => ("behind", format!("run `{command} accept-clock --yes`")),
-        false => ("ahead of", "lifetimes are right too, and only stored dates are ahead".into()),
+        false => (
+            "ahead of",
+            "lifetimes are right too, and only dates taken from log time are ahead".into(),
+        ),
     };
     let now = rfc3339(time.now_unix_ms);
     let seconds = time.gap_ms.unsigned_abs() / 1000;

@@ -12,11 +12,13 @@ use telegraph_proto::admin::inspection_service_server::{
 };
 use telegraph_proto::admin::upgrade_service_server::{UpgradeService, UpgradeServiceServer};
 use telegraph_proto::admin::{
-    Done, FinishUpgradeRequest, JsonChunk, ReadLogRequest, ReadStateRequest, RunSqlRequest,
+    CompareRowsReply, CompareRowsRequest, Done, FinishUpgradeRequest, JsonChunk, ReadLogRequest,
+    ReadStateRequest, RunSqlRequest,
 };
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
+use crate::embedded::comparison;
 use crate::embedded::inspection::{Inspector, Lines, RunSql, SqlFailure, Subject, is_write};
 use crate::embedded::replica::{QUORUM_TIMEOUT, Replica};
 use crate::life::service::{Answer, refused};
@@ -82,6 +84,12 @@ impl InspectionService for Additions {
 
     async fn read_state(&self, request: Request<ReadStateRequest>) -> Answer<Lines> {
         self.show(Subject::State { table: request.into_inner().table }).await
+    }
+
+    async fn compare_rows(&self, _: Request<CompareRowsRequest>) -> Answer<CompareRowsReply> {
+        let comparing = self.replica.node.internal().compare_rows(comparison::TIMEOUT);
+        let position = Box::pin(comparing).await.map_err(refused)?.to_string();
+        Ok(Response::new(CompareRowsReply { position }))
     }
 
     async fn run_sql(&self, request: Request<RunSqlRequest>) -> Answer<JsonChunk> {

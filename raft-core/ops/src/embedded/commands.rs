@@ -9,7 +9,9 @@ use crate::commands::certs::{self, Directory};
 use crate::commands::member::MemberCommand;
 use crate::commands::particulars::Particulars;
 use crate::commands::status::{HealthArgs, StatusArgs};
+use crate::commands::target::Target;
 use crate::doctor::running::State;
+use crate::embedded::comparison;
 use crate::embedded::flags::ServeFlags;
 use crate::embedded::upgrade::UpgradeCommand;
 use crate::{commands, doctor};
@@ -35,6 +37,8 @@ pub enum CommonCommand<F: ServeFlags> {
         #[command(flatten)]
         settings: Box<F>,
     },
+    /// Compare all rows of an SQLite database with those of the other nodes.
+    Compare(Target),
     /// List and change the members. To add a node, just start it.
     #[command(subcommand)]
     Member(MemberCommand),
@@ -80,6 +84,7 @@ impl<F: ServeFlags> CommonCommand<F> {
                 let found = doctor::examine(program, &node, http, &state, 0).await;
                 return Ok(doctor::report(&found, json));
             }
+            Self::Compare(target) => comparison::run(program, &target).await?,
             Self::Member(command) => return command.run(of).await,
             Self::Shared(command) => return command.run(of, load).await,
             Self::Upgrade(command) => command.run(program).await?,

@@ -230,6 +230,7 @@ impl<S: Served> BackupService for Admin<S> {
         let life = self.owner_life()?;
         let backup = life.act(&request, "backup", "");
         let id = backup.act.id.clone();
+        Box::pin(life.node.internal().compare_before_backup()).await;
         let snapshot = backup.begin(take_snapshot(&life)).await?;
         Ok(Response::new(BegunBackup { id, snapshot: Some(snapshot) }))
     }

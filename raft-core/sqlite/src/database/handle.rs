@@ -1,35 +1,38 @@
 //! The handle of a member whose commands are SQL.
 
 use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raft_core::command::{IdempotencyKey, KeyedRequest, TypedSession, codec};
+use futures_util::FutureExt as _;
+use futures_util::future::OptionFuture;
+use raft_core::command::{IdempotencyKey, KeyedRequest, codec};
 use raft_core::error::{CommandError, ProposeError};
-use raft_core::{Answer, Node, ReadLevel};
-use rusqlite::{Connection, Params};
-use tempfile::TempDir;
-use tokio::sync::OnceCell;
-use tokio::time::{Instant, timeout};
+use raft_core::leader::{Lead, LeaderTask};
+use raft_core::{Answer, Node, Position, ReadLevel};
+use rusqlite::{Connection, Params, ffi};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
-use crate::database::compiler::{Compiler, Verdict};
-use crate::database::machine::{Call, Command, Compiled, Reply, Statements};
-use crate::database::rows::{FromRow, Outcome};
-use crate::database::statement::{Statement, sql};
-use crate::error::Error;
-use crate::file::File;
-use crate::machine::Input;
-use crate::node::SqliteNode;
-use crate::store::Store;
+use crate::changes::Changes;
+use crate::database::call::{Call, Done, deposed};
+use crate::database::command::Steps;
+use crate::database::member::{Key, Member, Patience};
+use crate::database::outcome::Outcome;
+use crate::database::runner::Runner;
+use crate::database::statement::{COMMAND_BYTES_MAX, Statement, join, sql, sql_many};
+use crate::database::transaction::Transaction;
+use crate::error::{Error, failure};
+use crate::row::FromRow;
+use crate::shared::lock;
 
 /// Time for a call, unless the caller gives another. It outlasts several elections.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A write takes its parameters at once, so that its future borrows none of them.
-type Write<'a, T> = Pin<Box<dyn Future<Output = Result<T, Error>> + Send + 'a>>;
-
-type Session = TypedSession<Store<Statements>>;
+type Write<'a, T, E = Error> = Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'a>>;
 
 /// A replicated database that takes SQL, from a [`Service`](crate::Service). Cheap to clone. The
 /// node halts when the last handle is dropped.
@@ -39,52 +42,128 @@ type Session = TypedSession<Store<Statements>>;
 ///
 /// ```
 /// # #[tokio::main]
-/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// use raft_core_sqlite::{Service, sql};
+/// # async fn main() -> anyhow::Result<()> {
+/// use raft_core_sqlite::Service;
 ///
-/// const SCHEMA: &str = "CREATE TABLE accounts (name TEXT UNIQUE, balance CHECK (balance >= 0))";
-/// const ADD: &str = "UPDATE accounts SET balance = balance + ? WHERE name = ?";
-/// const BALANCE: &str = "SELECT balance FROM accounts WHERE name = ?";
+/// const SCHEMA: &str = "CREATE TABLE accounts (name TEXT UNIQUE, balance INTEGER)";
+/// const BALANCE: &str = "SELECT balance FROM accounts WHERE name = 'Ada'";
 ///
 /// let db = Service::new("bank", &[SCHEMA]).temporary().await?;
-/// db.execute("INSERT INTO accounts VALUES ('Ada', 10), ('Alan', 0)", ()).await?;
-/// db.transaction([sql(ADD, (-4, "Ada")), sql(ADD, (4, "Alan"))]).await?;
+/// db.execute("INSERT INTO accounts VALUES ('Ada', 10)", ()).await?;
 ///
-/// let balance: i64 = db.read(|db| db.query_row(BALANCE, ["Ada"], |row| row.get(0))).await?;
-/// assert_eq!(balance, 6);
+/// let left = db.write(|tx| {
+///     let balance: i64 = tx.query_row(BALANCE, [], |row| row.get(0))?;
+///     anyhow::ensure!(balance >= 4, "the balance is only {balance}");
+///     tx.execute("UPDATE accounts SET balance = ? WHERE name = 'Ada'", [balance - 4])?;
+///     Ok(balance - 4)
+/// });
+/// assert_eq!(left.await?, 6);
 /// # Ok(())
 /// # }
 /// ```
 #[derive(Clone)]
 pub struct Database {
-    member: Arc<Member>,
-    key: Option<IdempotencyKey>,
-    timeout: Duration,
+    runner: Arc<Runner>,
+    key: Option<Keyed>,
+    /// `None` unless the caller has set one.
+    timeout: Option<Duration>,
+    /// Present in a job, whose writes belong to one term.
+    lead: Option<Lead>,
+    /// Whether the calls wait for a pending migration that does more than add.
+    needs_migrations: bool,
 }
 
-struct Member {
-    node: SqliteNode<Statements>,
-    compiler: Compiler,
-    /// The first write opens it.
-    session: OnceCell<Session>,
-    /// The directory of a temporary database.
-    _scratch: Option<TempDir>,
+#[derive(Clone, Copy)]
+enum Keyed {
+    /// The request consists of the statements and their values.
+    Statements(IdempotencyKey),
+    Request(KeyedRequest),
+}
+
+/// How a closure's value travels in the log.
+struct Coding<T> {
+    encode: fn(&T) -> Result<Vec<u8>, Error>,
+    decode: fn(&[u8]) -> Result<T, Error>,
 }
 
 impl Database {
-    pub(crate) fn new(
-        node: SqliteNode<Statements>,
-        file: File,
-        scratch: Option<TempDir>,
-    ) -> Database {
-        let compiler = Compiler::new(file);
-        let member = Member { node, compiler, session: OnceCell::new(), _scratch: scratch };
-        Database { member: Arc::new(member), key: None, timeout: TIMEOUT }
+    pub(crate) fn new(member: Member) -> Database {
+        Database::on(Arc::new(Runner::new(member)))
     }
 
-    /// Runs one statement, and returns the number of rows that it has changed.
+    fn on(runner: Arc<Runner>) -> Database {
+        Database { runner, key: None, timeout: None, lead: None, needs_migrations: true }
+    }
+
+    /// Runs a closure as one transaction, which is strictly serializable with all others.
+    ///
+    /// It runs on a blocking thread of this member, and sees its own writes. If it returns `Ok`,
+    /// its statements are applied once on every member. **It may run more than once**: that happens
+    /// if another write changes what it has read. So leave effects outside the database to the
+    /// caller. It may spend two seconds outside SQLite, and its panic reaches the caller.
+    ///
+    /// # Errors
+    /// The closure's own, after which nothing has changed, and those of any write. `E` can be this
+    /// crate's [`Error`], anyhow's, or a type of yours that converts from both that and rusqlite's.
+    pub fn write<T, E>(
+        &self,
+        transaction: impl FnMut(&Transaction<'_>) -> Result<T, E> + Send + 'static,
+    ) -> Write<'_, T, E>
+    where
+        T: Send + 'static,
+        E: From<Error> + Send + 'static,
+    {
+        if self.key.is_some() {
+            let why = "a closure takes its key in `write_once`, which also keeps its value";
+            return Box::pin(
+                async move { Err(Error::from(failure(ffi::SQLITE_MISUSE, why)).into()) },
+            );
+        }
+        self.run(None, transaction)
+    }
+
+    /// Works like [`write`](Database::write), for a request that a caller may repeat, at any member
+    /// and after any error. Once the closure has been committed for this
+    /// [key](raft_core::guide::guarantees#idempotency-keys), a repetition changes nothing, and gets
+    /// the first value. An `Err` does not use the key up.
+    ///
+    /// `request` is what the caller has asked for, such as the body of its HTTP request. Another
+    /// one under the same key is [refused](Error::is_key_reused). The value is stored in the log,
+    /// so a later build must still be able to read it.
+    pub fn write_once<T, E>(
+        &self,
+        key: impl Into<IdempotencyKey>,
+        request: impl AsRef<[u8]>,
+        transaction: impl FnMut(&Transaction<'_>) -> Result<T, E> + Send + 'static,
+    ) -> Write<'_, T, E>
+    where
+        T: Serialize + DeserializeOwned + Send + 'static,
+        E: From<Error> + Send + 'static,
+    {
+        let coding = Coding {
+            encode: |value| Ok(codec::encode(value).map_err(CommandError::from)?),
+            decode: |bytes| {
+                let unreadable = |why| Error::UnreadableRow(failure(ffi::SQLITE_MISMATCH, why));
+                codec::decode(bytes).map_err(unreadable)
+            },
+        };
+        self.run(Some((KeyedRequest::new(key, request), coding)), transaction)
+    }
+
+    /// Runs a statement, and returns the number of rows that it has changed. The text may have
+    /// several, which are one transaction.
     pub fn execute(&self, text: &str, parameters: impl Params) -> Write<'_, usize> {
-        self.write(sql(text, parameters), |outcome| Ok(outcome.changed()))
+        self.single(sql(text, parameters), |outcome| Ok(outcome.changed()))
+    }
+
+    /// Runs a statement for each row of parameters, as one transaction, and returns the number of
+    /// changed rows. Its text is sent only once.
+    pub fn execute_many<P: Params>(
+        &self,
+        text: &str,
+        rows: impl IntoIterator<Item = P>,
+    ) -> Write<'_, usize> {
+        self.single(sql_many(text, rows), |outcome| Ok(outcome.changed()))
     }
 
     /// Runs one statement, and returns the first row of its `RETURNING`. If the statement has
@@ -95,7 +174,7 @@ impl Database {
         text: &str,
         parameters: impl Params,
     ) -> Write<'_, T> {
-        self.write(sql(text, parameters), |outcome| {
+        self.single(sql(text, parameters), |outcome| {
             if outcome.changed() == 0 && outcome.rows.is_empty() {
                 return Err(Error::Sqlite(rusqlite::Error::QueryReturnedNoRows));
             }
@@ -109,7 +188,7 @@ impl Database {
         text: &str,
         parameters: impl Params,
     ) -> Write<'_, Vec<T>> {
-        self.write(sql(text, parameters), Outcome::rows)
+        self.single(sql(text, parameters), Outcome::rows)
     }
 
     /// Runs all of the statements or none, and returns the outcome of each.
@@ -117,12 +196,16 @@ impl Database {
         &self,
         statements: impl IntoIterator<Item = Statement>,
     ) -> Write<'_, Vec<Outcome>> {
-        let calls: Result<_, _> = statements.into_iter().map(|statement| statement.0).collect();
-        Box::pin(async move { self.commit(calls?).await })
+        let joined = join(statements);
+        Box::pin(async move {
+            let (steps, ends) = joined?;
+            self.commit(steps, &ends).await
+        })
     }
 
     /// Runs queries on a blocking thread. They see every write that had returned on any member
-    /// before this call. Otherwise it works like [`SqliteNode::read_at`].
+    /// before this call. Otherwise it works like
+    /// [`SqliteNode::read_at`](crate::SqliteNode::read_at).
     pub async fn read<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
@@ -136,128 +219,203 @@ impl Database {
         level: ReadLevel,
         look: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<Answer<T>, Error> {
-        self.member.node.read_at(level, self.timeout, look).await
+        let patience = self.patience();
+        self.wait_for_schema(patience).await?;
+        let timeout = (patience.left(), self.timeout.is_some());
+        self.member().node.read_within(level, timeout, look).await
     }
 
     /// Returns a handle for one write that a caller may repeat, at any member and after any error.
     /// The write is applied once for this [key](raft_core::guide::guarantees#idempotency-keys), and
     /// returns its first outcome again. Other statements or values under that key are refused, so
-    /// let SQL make fresh ids and times.
+    /// let SQL make fresh ids and times. A limit or [`Error::UnexpectedRows`] does not use it up.
     #[must_use]
     pub fn with_key(&self, key: impl Into<IdempotencyKey>) -> Database {
-        Database { key: Some(key.into()), ..self.clone() }
+        Database { key: Some(Keyed::Statements(key.into())), ..self.clone() }
     }
 
-    /// Returns a handle whose calls wait for this long, in place of 30 seconds.
+    /// Works like [`with_key`](Database::with_key), but compares what the caller has asked for,
+    /// such as the body of its HTTP request. A repetition may then have other statements and
+    /// values.
+    #[must_use]
+    pub fn with_request(
+        &self,
+        key: impl Into<IdempotencyKey>,
+        request: impl AsRef<[u8]>,
+    ) -> Database {
+        Database { key: Some(Keyed::Request(KeyedRequest::new(key, request))), ..self.clone() }
+    }
+
+    /// Returns a handle whose calls wait for this long, in place of 30 seconds. A large write may
+    /// run for a third of it. A read is ended at this timeout, whereas by default it only has to
+    /// begin.
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Database {
-        Database { timeout, ..self.clone() }
+        Database { timeout: Some(timeout), ..self.clone() }
     }
 
-    /// Answers a readiness probe, as [`SqliteNode::readiness`].
+    /// Follows the rows of these tables that any member changes from now on, including cascades and
+    /// triggers. Subscribe first and then read, so that nothing falls between the two.
+    pub fn changes(&self, tables: impl IntoIterator<Item = impl AsRef<str>>) -> Changes {
+        let node = &self.member().node;
+        let tables = tables.into_iter().map(|table| table.as_ref().to_owned()).collect();
+        // The leader then tells this member of each commit at once.
+        drop(self.node().subscribe(None));
+        node.feed.subscribe(tables, node.progress.clone(), node.version())
+    }
+
+    /// Runs a job whenever this member leads, like [`Node::while_leading`]. Call it on every
+    /// member.
+    ///
+    /// Two runs can overlap, because a leader that is cut off does not know it at once. But a write
+    /// through the handle that a run is given is applied before all writes of later leaders, or
+    /// fails and changes nothing.
+    pub fn while_leading<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        mut run: impl FnMut(Database) -> F + Send + 'static,
+    ) -> LeaderTask {
+        let (runner, timeout) = (Arc::downgrade(&self.runner), self.timeout);
+        self.node().while_leading(move |lead| {
+            let handle = |runner| Database { lead: Some(lead), timeout, ..Database::on(runner) };
+            OptionFuture::from(runner.upgrade().map(handle).map(&mut run)).map(drop)
+        })
+    }
+
+    /// Compares all rows of all members, as [`SqliteNode::compare`](crate::SqliteNode::compare).
+    pub async fn compare(&self) -> Result<Position, Error> {
+        self.member().node.compare(self.patience().left()).await
+    }
+
+    /// Answers a readiness probe, as [`SqliteNode::readiness`](crate::SqliteNode::readiness).
     pub fn readiness(&self) -> Result<(), String> {
-        self.member.node.readiness()
+        self.member().node.readiness()
     }
 
     /// Returns the number of the last migration that this member has applied.
     #[must_use]
     pub fn migrations(&self) -> u32 {
-        self.member.node.migrations()
+        self.member().node.migrations()
     }
 
     /// Returns the node, for its status, its membership and its shutdown.
     #[must_use]
     pub fn node(&self) -> &Node {
-        self.member.node.node()
+        self.member().node.node()
     }
 
-    fn write<T: 'static>(
+    /// Returns a handle that works on the present schema, as an operator must to mend its data.
+    #[cfg(feature = "operator")]
+    pub(crate) fn for_operator(&self) -> Database {
+        Database { needs_migrations: false, ..self.clone() }
+    }
+
+    pub(crate) fn member(&self) -> &Member {
+        &self.runner.member
+    }
+
+    fn patience(&self) -> Patience {
+        Patience::new(self.timeout.unwrap_or(TIMEOUT))
+    }
+
+    async fn wait_for_schema(&self, patience: Patience) -> Result<(), Error> {
+        let Member { node, required_migration, .. } = self.member();
+        node.wait_for_tables(patience.left()).await?;
+        let number = if self.needs_migrations { *required_migration } else { 0 };
+        node.wait_for_number(number, patience.left()).await
+    }
+
+    async fn call(&self, request: Option<KeyedRequest>) -> Result<Call<'_>, Error> {
+        let patience = self.patience();
+        if self.lead.as_ref().is_some_and(|lead| lead.lost().now_or_never().is_some()) {
+            return Err(deposed());
+        }
+        self.wait_for_schema(patience).await?;
+
+        let key = request.map(|request| Key { request, supersedes: None });
+        let term = self.lead.as_ref().map(|lead| lead.token().term);
+        Ok(Call { runner: &self.runner, key, term, patience })
+    }
+
+    fn single<T: 'static>(
         &self,
-        Statement(call): Statement,
+        Statement(steps): Statement,
         convert: fn(&Outcome) -> Result<T, Error>,
     ) -> Write<'_, T> {
         Box::pin(async move {
-            let outcomes = self.commit(vec![call?]).await?;
-            convert(outcomes.first().ok_or(rusqlite::Error::QueryReturnedNoRows)?)
+            let steps = steps?;
+            let ends = [steps.list.len()];
+            convert(&self.commit(steps, &ends).await?.pop().unwrap_or_default())
         })
     }
 
-    async fn commit(&self, calls: Vec<Call>) -> Result<Vec<Outcome>, Error> {
-        let began = Instant::now();
-        let left = || self.timeout.saturating_sub(began.elapsed());
-        let Member { node, compiler, .. } = &*self.member;
-        node.wait_for_tables(left()).await?;
-
-        let mut migrations = node.migrations();
-        if !compiler.knows(&calls, migrations) {
-            migrations = Box::pin(self.member.compile(&calls, left())).await?;
+    /// `ends` has the number of the steps up to the end of each statement.
+    async fn commit(&self, steps: Steps, ends: &[usize]) -> Result<Vec<Outcome>, Error> {
+        let (bytes, limit) = (steps.least_bytes(), self.node().internal().max_entry_bytes());
+        if bytes > limit {
+            return Err(Error::Command(ProposeError::TooLarge { bytes, limit }.into()));
         }
-        let compiled = Compiled { migrations, sqlite: rusqlite::version_number() };
 
-        // A retry may be compiled on another schema, so only the statements count for its key.
-        let request =
-            self.key.map(|key| codec::encode(&calls).map(|it| KeyedRequest::new(key, it)));
-        let input = Input::seeded(Command::Transaction { calls, compiled });
-        let reply = match request.transpose().map_err(CommandError::from)? {
-            Some(request) => Box::pin(node.propose_request(request, input, left())).await?.value,
-            None => self.member.propose(input, left()).await?,
+        let request = self.key.map(|key| key.request(&steps)).transpose()?;
+        let mut effects = match self.call(request).await?.list(steps).await {
+            Ok(effects) => effects.into_iter(),
+            Err(Error::UnexpectedRows { statement: step, rows }) => {
+                let statement = ends.partition_point(|end| *end <= step);
+                return Err(Error::UnexpectedRows { statement, rows });
+            }
+            Err(error) => return Err(error),
         };
-        Outcome::all_of(reply)
+
+        let mut start = 0;
+        let mut outcome = |&end: &usize| {
+            Outcome::of(effects.by_ref().take(end - std::mem::replace(&mut start, end)))
+        };
+        Ok(ends.iter().map(&mut outcome).collect())
+    }
+
+    fn run<T: Send + 'static, E: From<Error> + Send + 'static>(
+        &self,
+        keyed: Option<(KeyedRequest, Coding<T>)>,
+        mut transaction: impl FnMut(&Transaction<'_>) -> Result<T, E> + Send + 'static,
+    ) -> Write<'_, T, E> {
+        let (request, coding) = keyed.unzip();
+        let encode = coding.as_ref().map(|coding| coding.encode);
+        let last_result = Arc::new(Mutex::new(None));
+        let kept = Arc::clone(&last_result);
+        let closure = Arc::new(Mutex::new(move |tx: &Transaction<'_>| {
+            let mut value = None;
+            *lock(&kept) = Some(catch_unwind(AssertUnwindSafe(|| {
+                let result = transaction(tx)?;
+                value = Some(encode.map_or(Ok(Vec::new()), |encode| encode(&result))?);
+                Ok(result)
+            })));
+            value
+        }));
+
+        Box::pin(async move {
+            let done = self.call(request).await?.closure(closure).await?;
+            if let (Done::Committed { earlier_value: Some(value), .. }, Some(coding)) =
+                (done, coding)
+            {
+                return Ok((coding.decode)(&value)?);
+            }
+            let result = lock(&last_result).take().expect("a closure ends only after it has run");
+            result.unwrap_or_else(|panic| resume_unwind(panic))
+        })
     }
 }
 
-impl Member {
-    /// Proposes a write in this member's session.
-    async fn propose(&self, input: Input<Command>, patience: Duration) -> Result<Reply, Error> {
-        let began = Instant::now();
-        let left = || patience.saturating_sub(began.elapsed());
-        let session = match self.session.get() {
-            Some(session) => Ok(session),
-            None => Box::pin(self.open_session(patience)).await,
+impl Keyed {
+    fn request(self, steps: &Steps) -> Result<KeyedRequest, CommandError> {
+        let key = match self {
+            Keyed::Statements(key) => key,
+            Keyed::Request(request) => return Ok(request),
         };
-
-        let Answer { position, value } = match session {
-            Ok(session) => session.propose(&input, left()).await?,
-            // A deletion needs less room than a session. Without one, it is sent only once.
-            Err(CommandError::Propose(ProposeError::LowDisk)) => {
-                return Ok(Box::pin(self.node.propose(input, left())).await?.value);
-            }
-            Err(error) => return Err(error.into()),
+        // A retry may reach a member of 0.2.0, or be compiled on another schema.
+        let content = match steps.as_calls(COMMAND_BYTES_MAX) {
+            Some(calls) => codec::encode(&calls)?,
+            None => codec::encode(steps)?,
         };
-        self.node.explained(position, value).await
-    }
-
-    /// Opens the session, or waits for the caller who does. No error leaves a write in doubt.
-    async fn open_session(&self, patience: Duration) -> Result<&Session, CommandError> {
-        let opening = self.session.get_or_try_init(|| self.node.open_session(patience));
-        match timeout(patience, opening).await {
-            Ok(Ok(session)) => Ok(session),
-            Ok(Err(error)) if !error.may_have_happened() => Err(error),
-            _ => Err(ProposeError::NoLeader { detail: "no session was opened".into() }.into()),
-        }
-    }
-
-    /// Returns the number of the migration after which the statements have compiled. During a
-    /// rollout, those that do not may need one that is to come, and so wait for it.
-    async fn compile(&self, calls: &[Call], patience: Duration) -> Result<u32, Error> {
-        let began = Instant::now();
-        let left = || patience.saturating_sub(began.elapsed());
-        loop {
-            let Ok(verdict) = timeout(left(), self.compiler.compile(calls)).await else {
-                return Err(Error::Command(ProposeError::Overloaded.into()));
-            };
-            let Verdict { migrations, error } = verdict?;
-            let Some(error) = error else { return Ok(migrations) };
-            if migrations >= self.node.version() {
-                return Err(error.into());
-            }
-
-            if let Err(why) = self.node.wait_for_number(migrations + 1, left()).await {
-                let text =
-                    format!("the write does not fit the present schema ({error}), and {why}");
-                return Err(Error::NotMigrated(text));
-            }
-        }
+        Ok(KeyedRequest::new(key, content))
     }
 }
 

@@ -7,14 +7,18 @@ use std::time::Duration;
 use raft_core::error::{MachineError, StartError};
 use raft_core::offline::backup::BackupSummary;
 use raft_core::{Config, Node, NodeBuilder};
+use raft_core_base::disk::threads;
 use rusqlite::Connection;
+use tokio::sync::oneshot;
 
+use crate::additive;
 use crate::database::handle::Database;
 use crate::database::machine::Statements;
+use crate::database::member::Member;
+use crate::database::writes::apply_entry;
 use crate::error::Error;
 use crate::file::File;
 use crate::machine::Definition;
-use crate::node::SqliteNode;
 use crate::plain::{self, Claim};
 use crate::store::Store;
 
@@ -32,6 +36,7 @@ pub struct Service {
     pub(crate) command: &'static str,
     pub(crate) definition: Definition,
     configure: fn(&mut Config),
+    harmless_migrations: &'static [u32],
 }
 
 impl Service {
@@ -48,8 +53,9 @@ impl Service {
             edited_migrations: &[],
             connect: |_| Ok(()),
             is_limited: true,
+            runs_in_utc: false,
         };
-        Service { name, command: name, definition, configure: |_| {} }
+        Service { name, command: name, definition, configure: |_| {}, harmless_migrations: &[] }
     }
 
     /// Sets the words that precede an operator's command, such as `notes cluster`, for the advice
@@ -84,6 +90,13 @@ impl Service {
         self
     }
 
+    /// Names the migrations, counted from 1, before which this build's calls are right too. During
+    /// a rollout, an upgraded member's calls wait for any other migration that does more than add.
+    pub const fn harmless_migrations(mut self, numbers: &'static [u32]) -> Service {
+        self.harmless_migrations = numbers;
+        self
+    }
+
     /// Starts a bare node on the database at `path`, like [`Store::start`]. Only members can call
     /// it, because a command can read and change every table.
     pub async fn start_node(
@@ -91,14 +104,38 @@ impl Service {
         builder: NodeBuilder,
         path: impl AsRef<Path>,
     ) -> Result<Database, StartError> {
-        let file = File::new(path.as_ref(), self.definition).map_err(MachineError::new)?;
-        let node = self.start_store(builder, &file).await?;
-        Ok(Database::new(node, file, None))
+        self.start_member(builder, path.as_ref()).await.map(Database::new)
     }
 
     /// Starts a cluster of one member in a temporary directory, for tests. It has had all
-    /// migrations when this returns, and is deleted with its last handle.
+    /// migrations when this returns, and is deleted with its last handle. It has a thread of its
+    /// own, so a test may block.
     pub async fn temporary(self) -> Result<Database, StartError> {
+        let (started, starting) = oneshot::channel();
+        let run = async move {
+            let (last_handle, dropped) = oneshot::channel();
+            let db = Box::pin(self.start_temporary(last_handle)).await;
+            let progress = db.as_ref().ok().map(|db| db.member().node.progress.clone());
+            drop(started.send(db));
+
+            // The node needs its runtime until it has closed the store.
+            let _ = dropped.await;
+            if let Some(mut progress) = progress {
+                while progress.changed().await.is_ok() {}
+            }
+        };
+
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(MachineError::from)?;
+        threads::spawn("raft-temporary", move || runtime.block_on(run))
+            .map_err(MachineError::from)?;
+        starting.await.map_err(MachineError::new)?
+    }
+
+    async fn start_temporary(
+        self,
+        last_handle: oneshot::Sender<()>,
+    ) -> Result<Database, StartError> {
         let scratch = tempfile::tempdir().map_err(MachineError::from)?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(MachineError::from)?;
         let address = listener.local_addr().map_err(MachineError::from)?;
@@ -109,13 +146,13 @@ impl Service {
             .allow_plaintext()
             .configure(|config| config.disk_check = false);
 
-        let file =
-            File::new(&scratch.path().join("db"), self.definition).map_err(MachineError::new)?;
-        let node = self.start_store(builder, &file).await?;
+        let mut member = self.start_member(builder, &scratch.path().join("db")).await?;
+        member.temporary = Some((scratch, last_handle));
+        let node = &member.node;
         node.node().internal().rehearse_migrations().await.map_err(StartError::Migration)?;
         node.node().bootstrap().await.map_err(MachineError::new)?;
         node.wait_for_tables(MIGRATION_WAIT).await.map_err(MachineError::new)?;
-        Ok(Database::new(node, file, Some(scratch)))
+        Ok(Database::new(member))
     }
 
     /// Turns a plain database into a backup, as [`Store::import`] does. Blocks.
@@ -145,12 +182,13 @@ impl Service {
         Ok(plain::export(self.definition, database.as_ref(), plain.as_ref())?.migrations)
     }
 
-    async fn start_store(
-        self,
-        builder: NodeBuilder,
-        file: &File,
-    ) -> Result<SqliteNode<Statements>, StartError> {
+    async fn start_member(self, builder: NodeBuilder, path: &Path) -> Result<Member, StartError> {
+        let file = File::new(path, self.definition).map_err(MachineError::new)?;
         let builder = builder.configure(self.configure).members_only(true);
-        Store::start_as(self.definition, builder, file.path.clone()).await
+        let node =
+            Store::start_as(self.definition, apply_entry, builder, file.path.clone()).await?;
+        let required =
+            additive::last_required(self.definition.migrations, self.harmless_migrations);
+        Ok(Member::new(node, file, required))
     }
 }

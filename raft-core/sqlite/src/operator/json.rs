@@ -3,7 +3,8 @@
 use rusqlite::types::ValueRef;
 use serde_json::{Value, json};
 
-use crate::database::rows::{Outcome, Row};
+use crate::database::outcome::Outcome;
+use crate::row::Row;
 
 /// A value that JSON cannot express becomes an object, whose key tells its kind.
 pub(super) fn of_value(value: ValueRef<'_>) -> Value {

@@ -18,12 +18,8 @@ use crate::syntax;
 /// Time for a query, unless the operator gives another. The command waits a little longer.
 const QUERY_TIMEOUT: Duration = Duration::from_mins(4);
 
-/// The words that begin or end a transaction, and those that may follow them.
-const BOUNDARIES: [&str; 4] = ["begin", "commit", "end", "rollback"];
-const BOUNDARY_WORDS: [&str; 4] = ["deferred", "immediate", "exclusive", "transaction"];
-
 pub(super) fn runner(db: &Database, file: File) -> RunSql {
-    let db = db.clone();
+    let db = db.for_operator();
     Arc::new(move |RunSqlRequest { sql: text, is_write, key, timeout_ms }| {
         // The service's own keys are its callers' to choose.
         let db =
@@ -69,33 +65,11 @@ async fn read(db: &Database, file: File, text: String, timeout: Duration) -> Res
 /// Returns a line for each statement.
 async fn execute(db: &Database, text: &str) -> Result<String, Error> {
     let all = Vec::from_iter(syntax::statements(text).map(|it| it.sql));
-    let statements = match &all[..] {
-        [first, within @ .., last]
-            if boundary(first) == Some("begin")
-                && matches!(boundary(last), Some("commit" | "end")) =>
-        {
-            within
-        }
-        all => all,
-    };
-
+    let statements = syntax::within_transaction(&all);
     if statements.is_empty() {
         return Err(failure(ffi::SQLITE_MISUSE, "this text has no statement").into());
-    }
-    if statements.iter().any(|it| boundary(it).is_some()) {
-        let why =
-            "the statements are one transaction, so BEGIN and COMMIT can only enclose them all";
-        return Err(failure(ffi::SQLITE_MISUSE, why).into());
     }
 
     let outcomes = db.transaction(Vec::from_iter(statements.iter().map(|it| sql(it, ())))).await?;
     Ok(outcomes.iter().map(|outcome| of_outcome(outcome).to_string() + "\n").collect())
-}
-
-/// Returns the first word of a statement that does nothing but begin or end a transaction.
-fn boundary(statement: &str) -> Option<&'static str> {
-    let mut words = syntax::words(statement);
-    let first = words.next()?;
-    let found = BOUNDARIES.into_iter().find(|it| *it == first)?;
-    words.all(|word| BOUNDARY_WORDS.contains(&word.as_str())).then_some(found)
 }

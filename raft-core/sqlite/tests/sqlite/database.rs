@@ -6,9 +6,7 @@ use std::sync::Arc;
 use raft_core::ReadLevel;
 use raft_core_client::discovery::Discovery;
 use raft_core_client::{Client, ClientConfig};
-use raft_core_sqlite::{
-    Database, Error, Rejected, Row, Service, SqliteMachine as _, returned, sql,
-};
+use raft_core_sqlite::{Database, Error, Row, Service, SqliteMachine as _, returned, sql};
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, ffi, named_params, params, params_from_iter};
 use telegraph_test_support::{PATIENCE, clean_command, until};
@@ -16,7 +14,8 @@ use telegraph_test_support::{PATIENCE, clean_command, until};
 use crate::club::{BRIEF, Site};
 use crate::cluster::{issue_certificates, tls};
 use crate::disk::mount;
-use crate::script::{Script, assert_fails, query};
+use crate::script::{Script, assert_fails};
+use crate::team::ask;
 
 const TABLES: &str = "
     CREATE TABLE accounts (id INTEGER PRIMARY KEY, name TEXT UNIQUE, balance DEFAULT 10);
@@ -32,10 +31,6 @@ const SECOND: Service = Service::new("bank", &[TABLES, "ALTER TABLE accounts ADD
 const OPEN: &str = "INSERT INTO accounts (name) VALUES (?) RETURNING id";
 const DEBIT: &str = "UPDATE accounts SET balance = balance - ?2 WHERE id = ?1 AND balance >= ?2";
 const CREDIT: &str = "UPDATE accounts SET balance = balance + ?2 WHERE id = ?1";
-
-async fn ask(db: &Database, text: &'static str) -> String {
-    db.read(move |db| query(db, text)).await.unwrap()
-}
 
 async fn start(site: &Site, service: Service, id: u64) -> Database {
     let db = service.start_node(site.builder(id), site.path(&format!("{id}.db"))).await.unwrap();
@@ -94,9 +89,8 @@ async fn a_mistaken_call_is_explained_and_never_proposed() {
     assert_fails(db.execute(OPEN, ("a", "b")).await, "Wrong number of parameters");
     assert_fails(db.execute("DELETE FROM tags", [1]).await, "Wrong number of parameters");
     assert_fails(db.execute("SELECT :a", named_params! {":b": 1}).await, ":b");
-    assert_fails(db.execute("DELETE FROM tags; DELETE FROM tags", ()).await, "several statements");
     assert_fails(db.execute("DROP TABLE tags", ()).await, "in a migration");
-    assert_fails(db.execute("RELEASE statements", ()).await, "cannot begin with RELEASE");
+    assert_fails(db.execute("COMMIT", ()).await, "cannot have this COMMIT");
     assert_fails(db.execute("-- nothing", ()).await, "no statement");
     assert_fails(db.execute("SELECT rootpage FROM SQLITE_MASTER", ()).await, "only a read");
     let others = "DELETE FROM tags WHERE name NOT IN rarray(?)";
@@ -167,7 +161,11 @@ async fn a_write_with_a_key_is_applied_once() {
 async fn the_first_writes_without_a_quorum_keep_their_own_timeouts_and_have_not_happened() {
     let site = Site::of(2);
     let (db, other) = (start(&site, FIRST, 1).await, start(&site, FIRST, 2).await);
-    db.with_timeout(PATIENCE).with_key("no session").execute(OPEN, ["ada"]).await.unwrap();
+    db.with_timeout(PATIENCE)
+        .with_key("no session")
+        .execute("INSERT INTO tags VALUES (1)", ())
+        .await
+        .unwrap();
     other.node().halt().await;
 
     let (patient, hurried) = (db.with_timeout(PATIENCE), db.with_timeout(BRIEF));
@@ -239,13 +237,6 @@ async fn only_members_can_call_a_database() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_statement_beyond_the_limits_is_rejected_and_the_next_one_runs() {
     let db = FIRST.temporary().await.unwrap();
-    let endless = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)
-        INSERT INTO tags SELECT i FROM n";
-    let refused = db.execute(endless, ()).await;
-    assert!(matches!(refused, Err(Error::Rejected { reason: Rejected::Forbidden, .. })));
-    assert_fails(refused, "recursive");
-
-    let large = "INSERT INTO entries (token) VALUES (zeroblob(140000000))";
     let empty_texts = "WITH d AS (VALUES (0), (1), (2), (3), (4), (5), (6), (7))
         SELECT '' FROM d a, d b, d c, d e, d f, d g, (VALUES (0), (1))";
     let copies = format!("VALUES (?){}", ", (?)".repeat(299));
@@ -255,7 +246,6 @@ async fn a_statement_beyond_the_limits_is_rejected_and_the_next_one_runs() {
         (vec![sql("SELECT zeroblob(1000000)", ()), copies], "parameters may have"),
         (vec![sql("SELECT length(zeroblob(300000000))", ())], "too big"),
         (vec![sql("SELECT zeroblob(2000000)", ())], "may return 1 MiB"),
-        (vec![sql(large, ()), sql(large, ())], "256 MiB"),
     ];
     for (statements, why) in too_much {
         let error = db.transaction(statements).await.unwrap_err();
@@ -263,7 +253,6 @@ async fn a_statement_beyond_the_limits_is_rejected_and_the_next_one_runs() {
         assert!(error.to_string().contains(why), "{error}");
     }
     assert_eq!(db.execute("INSERT INTO tags VALUES (1)", ()).await.unwrap(), 1);
-    assert_eq!(ask(&db, "SELECT count(*) FROM entries").await, "0");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -279,8 +268,8 @@ async fn a_lower_limit_of_the_service_holds_for_every_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "changes a million rows three times: .ci/run sqlite"]
-async fn a_write_may_change_a_million_rows_including_its_cascades() {
+#[ignore = "changes a million rows twice: .ci/run sqlite"]
+async fn a_write_may_change_more_than_a_million_rows_with_its_cascades() {
     const FAMILY: &str = "
         CREATE TABLE parents (id INTEGER PRIMARY KEY);
         CREATE TABLE children (parent REFERENCES parents ON DELETE CASCADE);
@@ -289,12 +278,8 @@ async fn a_write_may_change_a_million_rows_including_its_cascades() {
         INSERT INTO children SELECT 1 FROM d a, d b, d c, d e, d f, d g";
     let db = Service::new("family", &[FAMILY]).temporary().await.unwrap().with_timeout(PATIENCE);
     assert_eq!(db.execute(million, ()).await.unwrap(), 1_000_000);
-
-    let error = db.execute("DELETE FROM parents", ()).await.unwrap_err();
-    assert_eq!(error.sqlite_code(), Some(ffi::SQLITE_TOOBIG), "{error}");
-    assert!(error.to_string().contains("may change 1000000 rows"), "{error}");
-    assert_eq!(db.execute("DELETE FROM children", ()).await.unwrap(), 1_000_000);
     assert_eq!(db.execute("DELETE FROM parents", ()).await.unwrap(), 1);
+    assert_eq!(ask(&db, "SELECT count(*) FROM children").await, "0");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,6 +2,7 @@
 
 use std::env::temp_dir;
 
+use raft_core::internal::Level;
 use raft_core::metric::TaskErrors;
 use raft_core::state_machine::OnDiskStateMachine as _;
 use raft_core_sqlite::{Rejected, Store};
@@ -85,7 +86,7 @@ fn a_member_that_receives_another_history_reports_it_and_proposes_no_migration()
     member.store.internal().report_to(errors.clone());
     member.store.restore(&mut &released(migration).image()[..], &[]).unwrap();
 
-    let why = member.store.internal().rehearse().unwrap().to_string();
+    let why = member.store.internal().rehearse(Level::PRESENT).unwrap().to_string();
     assert!(why.contains("has that one as number 3"), "{why}");
     assert_eq!(errors.all()["migration"], Some(why));
     assert_fails(Store::<Inserted>::open(&member.path), "has that one as number 3");
@@ -112,7 +113,7 @@ fn files_and_images_keep_the_first_format_until_a_new_migration_has_run() {
     let mut member = Member::<Appended>::within(&temp_dir());
     member.store.restore(&mut &old[..], &[]).unwrap();
 
-    assert_eq!(member.store.internal().rehearse(), None);
+    assert_eq!(member.store.internal().rehearse(Level::PRESENT), None);
     assert_ne!(member.step(migration(3, "not sql")), Err(Rejected::Migrated));
     member = member.restart();
     assert_eq!(formats(&mut member), "1 1");

@@ -1,6 +1,7 @@
 //! Migrations on one member.
 
 use raft_core::Position;
+use raft_core::internal::Level;
 use raft_core::metric::TaskErrors;
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
 use raft_core_sqlite::Rejected::{self, *};
@@ -66,6 +67,8 @@ fn a_failed_old_migration_changes_nothing_and_a_corrected_one_follows() {
 
 fn check_failures(migration: fn(u32, &str) -> Step) {
     let mut member = Member::with(FAMILY);
+    // A replay must refuse what 0.2.0 has refused, such as deferred keys.
+    member.level = Level::FIRST;
     let before = member.image();
     let failing = [
         ("not sql", Sqlite(ffi::SQLITE_ERROR)),
@@ -141,7 +144,7 @@ fn the_usual_forms_of_migrations_run_as_in_plain_sqlite_and_leave_no_setting_beh
     let later = [
         sql("INSERT INTO c VALUES (5)"),
         sql("INSERT INTO p (id) VALUES (7)"),
-        sql("SELECT count(*) FROM sqlite_temp_schema"),
+        sql("SELECT count(*) FROM sqlite_temp_schema WHERE name NOT GLOB '_raft*'"),
         migration(3, "ALTER TABLE p RENAME TO parents"),
         sql("INSERT INTO c VALUES (7)"),
     ];

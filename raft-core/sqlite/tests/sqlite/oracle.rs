@@ -47,8 +47,11 @@ impl Oracle {
         if self.db.is_autocommit() {
             return Err(Rejected::RolledBack);
         }
-        self.db.execute_batch(if result.is_ok() { "COMMIT" } else { "ROLLBACK" }).unwrap();
-        result.map_err(|error| rejection(&error))
+        let result = result.and_then(|rows| self.db.execute_batch("COMMIT").map(|()| rows));
+        result.map_err(|error| {
+            self.db.execute_batch("ROLLBACK").unwrap();
+            rejection(&error)
+        })
     }
 
     /// Runs a script as a careful operator would: after a copy of the file, which comes back if the
@@ -82,7 +85,7 @@ fn open(path: &Path) -> Connection {
     db
 }
 
-fn rejection(error: &rusqlite::Error) -> Rejected {
+pub(crate) fn rejection(error: &rusqlite::Error) -> Rejected {
     Rejected::Sqlite(
         error.sqlite_error().map(|it| it.extended_code.into()).unwrap_or(ffi::SQLITE_ERROR),
     )

@@ -110,7 +110,7 @@ fn an_import_names_everything_that_it_cannot_support() {
         "CREATE TABLE fine (n UNIQUE); CREATE TABLE _raft_mine (n);
          CREATE TABLE late (n REFERENCES fine (n) DEFERRABLE INITIALLY DEFERRED);
          CREATE INDEX mine ON late (unknown(n)); CREATE TABLE hidden (rowid, oid, _rowid_);
-         CREATE TABLE zoned (at DEFAULT (date('now', 'localtime'))); CREATE TABLE noted (n);
+         CREATE TABLE noted (n);
          CREATE TRIGGER note AFTER UPDATE OF n ON noted BEGIN SELECT unknown(1); END;
          CREATE TABLE used (id INTEGER PRIMARY KEY AUTOINCREMENT);
          INSERT INTO used VALUES (9223372036854775807); PRAGMA writable_schema = ON;
@@ -118,11 +118,11 @@ fn an_import_names_everything_that_it_cannot_support() {
          VALUES ('table', 'alien', 'alien', 0, 'CREATE VIRTUAL TABLE alien USING absent')",
     );
     let error = import().unwrap_err().to_string();
-    let named = ["_raft_mine", "late", "mine", "hidden", "zoned", "noted", "used", "alien"];
+    let named = ["_raft_mine", "mine", "hidden", "noted", "used", "alien"];
     for name in named.iter().chain(&["sqlite_sequence"]) {
         assert!(error.contains(&format!("\n- {name}: ")), "{name} in {error}");
     }
-    assert!(!error.contains("fine") && !backup.exists(), "{error}");
+    assert!(!error.contains("fine") && !error.contains("late") && !backup.exists(), "{error}");
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn a_cut_foreign_or_newer_image_is_refused_and_changes_nothing() {
     }
     for (offset, words) in [(0, "not written by"), (7, "newer program"), (9, "newer program")] {
         let mut changed = image.clone();
-        changed[offset] += 1;
+        changed[offset] += 2;
         assert_fails(member.store.restore(&mut &changed[..], &[]), words);
     }
     assert!((member.image(), member.store.records().unwrap()) == before);
@@ -252,9 +252,9 @@ fn a_file_has_the_first_format_and_a_later_one_is_refused() {
     let member = Member::with_old("CREATE TABLE t (n)");
     let db = member.outside();
     assert_eq!(query(&db, "SELECT * FROM _raft_state").unwrap(), "1|1|1|1|1|1");
-    db.execute_batch("UPDATE _raft_state SET format = 3").unwrap();
+    db.execute_batch("UPDATE _raft_state SET format = 4").unwrap();
 
-    assert_fails(Store::<Script>::open(&member.path), "has format 3");
-    assert_fails(Store::<Script>::export(&member.path, member.beside("plain")), "has format 3");
-    assert_fails(Store::<Script>::import(&member.path, 1, member.beside("backup")), "has format 3");
+    assert_fails(Store::<Script>::open(&member.path), "has format 4");
+    assert_fails(Store::<Script>::export(&member.path, member.beside("plain")), "has format 4");
+    assert_fails(Store::<Script>::import(&member.path, 1, member.beside("backup")), "has format 4");
 }

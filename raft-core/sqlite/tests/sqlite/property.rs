@@ -154,12 +154,12 @@ fn maintain(member: &Member, sql: &str) {
     member.outside().execute_batch(&format!("PRAGMA synchronous = OFF; {sql}")).unwrap();
 }
 
-fn setting(name: &str) -> Option<u64> {
+pub(crate) fn setting(name: &str) -> Option<u64> {
     env::var(name).ok().map(|it| it.parse().unwrap())
 }
 
 /// Returns `RAFT_TEST_SEED`, or else a new seed.
-fn first_seed() -> u64 {
+pub(crate) fn first_seed() -> u64 {
     setting("RAFT_TEST_SEED").unwrap_or_else(|| UNIX_EPOCH.elapsed().unwrap().as_nanos() as u64)
 }
 

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use raft_core::command::{TypedReply, codec};
+use raft_core::internal::{Circumstances, Level, circumstances, in_circumstances};
 use raft_core::state_machine::{Entry, MachineError, OnDiskStateMachine as _};
 use raft_core::{Context, Position};
 use raft_core_sqlite::{Rejected, SqliteMachine, Store};
@@ -208,6 +209,8 @@ pub(crate) struct Member<M = Script> {
     pub(crate) path: PathBuf,
     /// Index of the last entry.
     pub(crate) index: u64,
+    /// The level of its entries.
+    pub(crate) level: Level,
     directory: TempDir,
 }
 
@@ -234,7 +237,13 @@ impl<M: SqliteMachine<Reply = String>> Member<M> {
     pub(crate) fn within(parent: &Path) -> Member<M> {
         let directory = tempfile::tempdir_in(parent).unwrap();
         let path = directory.path().join("node.db");
-        Member { store: Store::open(&path).unwrap(), path, index: 0, directory }
+        Member {
+            store: Store::open(&path).unwrap(),
+            path,
+            index: 0,
+            level: Level::PRESENT,
+            directory,
+        }
     }
 
     pub(crate) fn beside(&self, name: &str) -> PathBuf {
@@ -244,7 +253,10 @@ impl<M: SqliteMachine<Reply = String>> Member<M> {
     pub(crate) fn try_batch(&mut self, steps: &[Step]) -> Result<Vec<Outcome>, MachineError> {
         let entry = |(step, index): (&Step, u64)| {
             let raft_core::Command { payload, version, .. } = step.encode();
-            Entry::new(Position { term: 1, index }, EPOCH_MS + index * 86_400_000, version, payload)
+            let position = Position { term: 1, index };
+            let entry = Entry::new(position, EPOCH_MS + index * 86_400_000, version, payload);
+            let circumstances = Circumstances { level: self.level, ..circumstances(&entry) };
+            in_circumstances(entry, circumstances)
         };
         let entries = Vec::from_iter(steps.iter().zip(self.index + 1..).map(entry));
         let index = self.index + entries.len() as u64;
@@ -297,9 +309,9 @@ impl<M: SqliteMachine<Reply = String>> Member<M> {
     }
 
     pub(crate) fn restart(self) -> Member<M> {
-        let Member { store, path, index, directory } = self;
+        let Member { store, path, index, level, directory } = self;
         drop(store);
-        Member { store: reopen(&path), path, index, directory }
+        Member { store: reopen(&path), path, index, level, directory }
     }
 
     /// Opens the file as another program would.

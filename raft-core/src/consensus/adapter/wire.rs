@@ -303,6 +303,7 @@ mod tests {
             session: Some(proto::Session { client_id: vec![1; 16].into(), ..Default::default() }),
             payload: Bytes::from_static(b"command"),
             decodable: None,
+            ..proto::Command::default()
         };
         vec![
             LogEntry::new(at(1), Payload::Blank),

@@ -7,6 +7,10 @@
 //!
 //! Reads and later commands wait for all that is in the log. So no deadline, however late, lets the
 //! log take more work than it needs to keep the cluster busy.
+//!
+//! A member may also take a *turn*. It waits in the same line until the log is empty, and all other
+//! commands then wait for its end. Nothing but progress depends on a turn: a command names the
+//! position at which it was tried, and its store refuses it anywhere else.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -18,6 +22,9 @@ use crate::consensus::admission::pace::{Load, Pace};
 
 /// Time of the work that the log may hold, unless the cluster needs longer for a single command.
 const BACKLOG_TIME: Duration = Duration::from_secs(2);
+
+/// Time for which a turn outlasts the last word of its holder, beyond what distance explains.
+const LEASE: Duration = Duration::from_secs(1);
 
 /// Commands in flight.
 ///
@@ -54,6 +61,17 @@ struct State {
     quickest: Duration,
     /// Time since which the cluster has worked on the entered commands without answering one.
     working_since: Option<Instant>,
+    /// The id of the present turn, and the end of its lease.
+    turn: Option<(u64, Instant)>,
+}
+
+/// What a command has to do with a turn, whose id it names.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Claim {
+    #[default]
+    None,
+    Takes(u64),
+    Uses(u64),
 }
 
 /// What the applier knows about its work.
@@ -63,6 +81,9 @@ pub(crate) trait Applying {
 
     /// Returns the number of entries in the log that are not applied.
     fn unapplied(&self) -> usize;
+
+    /// Returns the number of commands for which the stores have room at a time.
+    fn room(&self) -> usize;
 }
 
 /// Counts one command as in flight until it is dropped.
@@ -71,11 +92,12 @@ pub(crate) struct Permit {
     of: Arc<InFlight>,
     bytes: usize,
     stage: Stage,
+    pub(crate) claim: Claim,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    /// The command has not asked to enter the log. Those of the engine never ask.
+    /// The command has not asked to enter the log. Those of the engine ask only in a turn.
     Admitted,
     Waiting,
     /// It has entered the log, which then had this load.
@@ -97,7 +119,7 @@ impl InFlight {
         }
         admitted.commands += 1;
         admitted.bytes += bytes;
-        Some(Permit { of: Arc::clone(self), bytes, stage: Stage::Admitted })
+        Some(Permit { of: Arc::clone(self), bytes, stage: Stage::Admitted, claim: Claim::None })
     }
 
     /// Returns whether more than three quarters of a limit are taken.
@@ -105,6 +127,26 @@ impl InFlight {
         let Load { commands, bytes } = self.load();
         let limit = self.limit;
         commands > limit.commands - limit.commands / 4 || bytes > limit.bytes - limit.bytes / 4
+    }
+
+    /// Renews the lease of a turn, unless another one has begun.
+    pub(crate) fn keep_turn(&self, id: u64) {
+        if let Some((_, until)) = self.lock().turn.as_mut().filter(|(held, _)| *held == id) {
+            *until = self.end_of_lease();
+        }
+    }
+
+    pub(crate) fn has_turn(&self) -> bool {
+        self.lock().turn.is_some_and(|(_, until)| Instant::now() < until)
+    }
+
+    pub(crate) fn end_turn(&self, id: u64) {
+        self.lock().turn.take_if(|(held, _)| *held == id);
+        self.room.notify_one();
+    }
+
+    fn end_of_lease(&self) -> Instant {
+        Instant::now() + LEASE + self.usual
     }
 
     pub(crate) fn load(&self) -> Load {
@@ -148,7 +190,7 @@ impl Permit {
     pub(crate) fn unlimited() -> Permit {
         let of = InFlight::new(Load::default(), Duration::ZERO);
         of.lock().admitted.commands = 1;
-        Permit { of, bytes: 0, stage: Stage::Admitted }
+        Permit { of, bytes: 0, stage: Stage::Admitted, claim: Claim::None }
     }
 
     /// Lets the command enter the log, if that is empty or will be done in half of the time until
@@ -163,6 +205,7 @@ impl Permit {
         let now = Instant::now();
         let half = deadline.saturating_duration_since(now) / 2;
         let pace = applying.pace();
+        let room = applying.room();
         let was_waiting = matches!(self.stage, Stage::Waiting);
 
         let mut state = self.of.lock();
@@ -177,12 +220,24 @@ impl Permit {
         let is_replicated =
             backlog.commands <= state.granted || state.answered.manages(backlog, time);
         let is_in_time = is_replicated && pace.manages(backlog, time);
-        if !is_next || !(is_empty || is_in_time) {
+        let fits = is_in_time && state.entered.commands < room;
+
+        state.turn.take_if(|(_, until)| *until <= now);
+        let may_enter = match (state.turn, self.claim) {
+            (Some((held, _)), Claim::Takes(id) | Claim::Uses(id)) => held == id,
+            (Some(_), Claim::None) => false,
+            (None, Claim::Takes(_)) => is_next && is_empty,
+            (None, _) => is_next && (is_empty || fits),
+        };
+        if !may_enter {
             state.waiting += usize::from(!was_waiting);
             self.stage = Stage::Waiting;
             return false;
         }
 
+        if let Claim::Takes(id) = self.claim {
+            state.turn = Some((id, self.of.end_of_lease()));
+        }
         if is_empty {
             state.inherited = applying.unapplied();
             state.working_since = Some(now);
@@ -244,6 +299,10 @@ mod tests {
 
         fn unapplied(&self) -> usize {
             self.unapplied
+        }
+
+        fn room(&self) -> usize {
+            usize::MAX
         }
     }
 
@@ -346,6 +405,34 @@ mod tests {
         state.waiting = 0;
         drop(state);
         assert_eq!(fill(&in_flight, 2 * SECOND, 0).len(), 6);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_turn_waits_for_an_empty_log_and_holds_others_back_while_its_holder_lives() {
+        let (in_flight, slow) = (roomy(), Slow { unapplied: 0 });
+        let claiming = |claim| {
+            let mut permit = in_flight.admit(0).unwrap();
+            permit.claim = claim;
+            permit
+        };
+        let enters = |permit: &mut Permit| permit.enter(Instant::now() + 60 * SECOND, &slow);
+
+        let earlier = fill(&in_flight, Duration::ZERO, 0);
+        let mut taking = claiming(Claim::Takes(7));
+        assert!(!enters(&mut taking));
+        drop(earlier);
+        assert!(enters(&mut taking));
+        drop(taking);
+
+        let mut other = claiming(Claim::None);
+        for _ in 0..3 {
+            assert!(!enters(&mut other) && !enters(&mut claiming(Claim::Uses(8))));
+            assert!(enters(&mut claiming(Claim::Uses(7))));
+            advance(LEASE).await;
+            in_flight.keep_turn(7);
+        }
+        advance(LEASE + SECOND).await;
+        assert!(enters(&mut other));
     }
 
     #[tokio::test(start_paused = true)]

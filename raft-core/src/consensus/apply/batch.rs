@@ -7,6 +7,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use raft_core_wire::member::ClusterId;
 use raft_core_wire::position::Position;
 use raft_core_wire::typed_reply::is_void;
 use telegraph_proto::raft as proto;
@@ -21,8 +22,9 @@ use crate::consensus::sessions::record::RecordChange;
 use crate::consensus::sessions::{PendingReply, SessionDecision, Sessions};
 use crate::state_machine::Entry;
 use crate::storage::replies::record::ReplyRecord;
-use crate::types::entry_kind::{EngineEntry, EntryKind, SessionStamp};
+use crate::types::entry_kind::{EngineEntry, EntryKind, SessionStamp, row_sums};
 use crate::types::level::{Level, Readable};
+use crate::types::store_link::Circumstances;
 
 /// Error for a committed entry that this node cannot apply, or for a state to which such entries
 /// were applied. All voters could apply them when they were proposed, so this node runs an older
@@ -93,6 +95,10 @@ pub(crate) struct DecidedBatch {
     skipped_at: Vec<Position>,
     /// Skipped commands whose replies the sessions do not have.
     pub(crate) repeats: Vec<Repeat>,
+    /// The cluster whose members are to compare their rows after this batch, which then ends.
+    pub(crate) compares_rows: Option<ClusterId>,
+    /// What members have found in such a comparison.
+    pub(crate) row_sums: Vec<proto::RowSums>,
     /// Whether the batch has added to the term gaps, or has raised the version or the level.
     has_rare_change: bool,
     answers: Vec<EntryReply>,
@@ -227,8 +233,18 @@ impl DecidedBatch {
             sessions.add_outage(served_from - before_ms);
         }
 
+        self.row_sums.extend(row_sums(&command));
         let mut entry = Entry::new(at, time_unix_ms, command.version, command.payload);
         entry.decodable = command.decodable;
+        entry.circumstances = Circumstances {
+            level: records.level,
+            date_unix_ms: if command.date_unix_ms > 0 {
+                command.date_unix_ms
+            } else {
+                time_unix_ms
+            },
+            has_mixed_builds: command.has_mixed_builds,
+        };
         match kind {
             EntryKind::Plain => return self.pass_on(entry),
             EntryKind::InSession(stamp)
@@ -252,6 +268,10 @@ impl DecidedBatch {
             EntryKind::Engine(EngineEntry::BeginLevel(level)) => {
                 records.level = records.level.max(level);
             }
+            EntryKind::Engine(EngineEntry::CompareRows(cluster)) => {
+                self.compares_rows = Some(cluster);
+            }
+            EntryKind::Engine(EngineEntry::RowSums) => {}
         }
         EntryReply::Now(ProposalOutcome::default())
     }

@@ -19,6 +19,7 @@ use crate::consensus::apply::replies::repeats::Repeats;
 use crate::consensus::apply::snapshots::volume::Volume;
 use crate::consensus::divergence::audit::Audit;
 use crate::consensus::divergence::history::{History, Sums};
+use crate::consensus::divergence::rows::RowComparison;
 use crate::consensus::records::engine_records::{EngineRecords, EngineState};
 use crate::consensus::records::skipped::Skipped;
 use crate::consensus::records::term_gaps::TermGaps;
@@ -38,6 +39,10 @@ pub(crate) struct Progress {
     pub(crate) removed: watch::Sender<(Option<LogId>, Arc<BTreeSet<NodeId>>)>,
     /// Comparison of `history` with that of a majority.
     pub(crate) audit: Audit,
+    /// Comparison of all rows with those of the other members.
+    pub(crate) rows: RowComparison,
+    /// Time for which the state machine has applied entries. It is updated before `applied`.
+    pub(crate) busy_micros: AtomicU64,
     /// Size of the applied commands.
     pub(crate) volume: Volume,
     pace: Mutex<Pace>,
@@ -87,6 +92,8 @@ impl Progress {
             in_machine: Mutex::default(),
             removed: watch::Sender::default(),
             audit: Audit::default(),
+            rows: RowComparison::default(),
+            busy_micros: AtomicU64::new(0),
             volume: Volume::new(snapshot_after_bytes),
             pace: Mutex::default(),
             log_time_unix_ms: AtomicU64::new(0),

@@ -41,6 +41,8 @@ pub(super) struct Committed {
     pub(super) replies: Vec<Bytes>,
     /// Checksums of the state, if the machine has any.
     pub(super) states: Vec<u64>,
+    /// Checksums of what each command has stored, if the machine has any.
+    pub(super) effects: Vec<u32>,
     /// The check for the next batch, unless this one has failed it.
     pub(super) check: Result<Option<ReplayCheck>, ChangedReply>,
 }
@@ -102,6 +104,7 @@ impl Transaction {
             sessions: self.sessions,
             replies,
             states: machine.internal().state_checksums(),
+            effects: machine.internal().effects(),
         })
     }
 

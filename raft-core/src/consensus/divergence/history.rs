@@ -7,6 +7,7 @@
 //!   between the same two positions, their states differ. Possible causes are a flipped bit, data
 //!   lost by the store, and a state machine that reads the clock. Different programs may encode a
 //!   reply differently, so they have a sum of their own (`other_builds.rs`).
+//!   A store may add a checksum of what each command has stored.
 //! - **State**: a checksum of all rows, if the machine keeps one. It too is compared only between
 //!   equal programs.
 //!
@@ -102,6 +103,18 @@ pub(crate) fn add_portable(
             let reply = checksum_of_reply(portable, reply).to_be_bytes();
             added = added.wrapping_add(checksum(&sums.index.to_be_bytes(), &reply));
         }
+        sums.portable = sums.portable.wrapping_add(added);
+    }
+}
+
+/// Adds the checksums of what these commands have stored, to the sums for all builds.
+pub(crate) fn add_effects(sums: &mut [Sums], effects: &[u32]) {
+    let mut added = 0_u64;
+    for (sums, effect) in sums.iter_mut().zip(effects) {
+        if *effect != 0 {
+            added = added.wrapping_add(checksum(&sums.index.to_be_bytes(), &effect.to_be_bytes()));
+        }
+        sums.replies = sums.replies.wrapping_add(added);
         sums.portable = sums.portable.wrapping_add(added);
     }
 }
@@ -326,6 +339,11 @@ impl History {
 
         // The first difference is the one to know about. It stays until the node stops.
         let unreported = self.kept().unreported.take();
+        if (unreported.is_some() || (differs && !differed))
+            && let Some(store) = observer.store.get()
+        {
+            store.compare_rows_after(self.last().index);
+        }
         if let Some(difference) = unreported
             && !observer.task_errors.is_failing("builds")
         {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use raft_core_wire::member::ClusterId;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 use crate::consensus::records::trial;
 use crate::identity::cluster_line::NO_CLUSTER;
@@ -17,7 +17,9 @@ use crate::state_machine::{
     SnapshotWriter, StoreDisk,
 };
 use crate::state_machine::{MachineInternals, typed_support};
+use crate::types::level::Level;
 use crate::types::obstacle::Obstacle;
+use crate::types::store_link::{StoreLink, TableSum};
 use crate::types::timers::WakeUp;
 use crate::types::typed_support::{FreesSpace, TypedSupport};
 
@@ -171,8 +173,20 @@ where
 }
 
 impl<L> MachineInternals for Attached<L> {
-    fn rehearse(&mut self) -> Option<Obstacle> {
-        self.machine.internal().rehearse()
+    fn link_to(&mut self, link: Arc<StoreLink>) -> Result<bool, MachineError> {
+        self.machine.internal().link_to(link)
+    }
+
+    fn rehearse(&mut self, level: Level) -> Option<Obstacle> {
+        self.machine.internal().rehearse(level)
+    }
+
+    fn effects(&mut self) -> Vec<u32> {
+        self.machine.internal().effects()
+    }
+
+    fn sum_rows(&mut self) -> Option<oneshot::Receiver<Vec<TableSum>>> {
+        self.machine.internal().sum_rows()
     }
 
     fn typed_support(&self) -> Option<Arc<TypedSupport>> {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use raft_core_wire::member::NodeId;
 use raft_core_wire::position::Position;
-use telegraph_proto::raft::AppendReply;
+use telegraph_proto::raft::{AppendReply, Room};
 use tokio::sync::Notify;
 
 use crate::telemetry::reachability::ReachabilityReports;
@@ -62,6 +62,10 @@ pub(crate) struct FollowerReport {
     pub(crate) build: u32,
     /// Index after which it has compared no reply.
     pub(crate) compared_index: u64,
+    /// What its store can spare for a command, if that takes turns.
+    pub(crate) room: Option<Room>,
+    /// Time for which its state machine has worked since its start; 0 if that is unknown.
+    pub(crate) busy_micros: u64,
 }
 
 impl FollowerProgress {
@@ -85,6 +89,8 @@ impl FollowerProgress {
             never_votes: reply.never_votes,
             build: reply.build,
             compared_index: reply.compared_index,
+            room: reply.room,
+            busy_micros: reply.busy_micros,
         };
         std::mem::replace(&mut lock(&self.report), report)
     }

@@ -181,6 +181,7 @@ impl InboundCalls {
         let acknowledged = request.acknowledged.map(read_position);
         let (digest, log_clock) = (request.digest, request.log_clock_unix_ms);
         let audit = request.audit;
+        let date_unix_ms = request.date_unix_ms;
         let request = read_append(from, request)?;
         if let Some(had) = acknowledged {
             self.remember(had).await?;
@@ -195,6 +196,9 @@ impl InboundCalls {
         }
         self.heard.record(from, term);
         self.clock.set(term, log_clock);
+        if log_clock > 0 {
+            self.clock.set_date(term, date_unix_ms);
+        }
         if let Some(audit) = audit {
             self.progress.audit.receive(audit, &self.progress.history, &self.guards.fence);
         }
@@ -242,6 +246,8 @@ impl InboundCalls {
             has_no_readers: !self.progress.has_readers.load(Ordering::Relaxed),
             build: self.progress.history.build().unwrap_or_default().0,
             compared_index: self.progress.history.compared_index(),
+            room: self.observer.store.get().and_then(|store| store.lasting_room()),
+            busy_micros: self.progress.busy_micros.load(Ordering::Relaxed),
         }
     }
 }

@@ -86,6 +86,7 @@ impl AppendStream {
                 acknowledged: peer.progress.acknowledged(term).map(wire_position),
                 digest: next_digest(&mut digest_due, peer),
                 log_clock_unix_ms: log_clock(peer, term),
+                date_unix_ms: peer.outbound.clock.date(),
                 audit: peer.outbound.progress.audit.request_for(peer.id, term),
                 ..wire_request(first)
             };
@@ -113,12 +114,14 @@ impl AppendStream {
     ) -> Result<(), NetworkError<TypeConfig>> {
         let digest = next_digest(&mut self.digest_due, peer);
         self.unanswered.push_back(Span::of(request));
-        let log_clock_unix_ms = log_clock(peer, self.term);
-        let audit = peer.outbound.progress.audit.request_for(peer.id, self.term);
-        push(
-            &self.requests,
-            proto::AppendRequest { digest, log_clock_unix_ms, audit, ..wire_request(request) },
-        )
+        let request = proto::AppendRequest {
+            digest,
+            log_clock_unix_ms: log_clock(peer, self.term),
+            date_unix_ms: peer.outbound.clock.date(),
+            audit: peer.outbound.progress.audit.request_for(peer.id, self.term),
+            ..wire_request(request)
+        };
+        push(&self.requests, request)
     }
 
     /// Receives the next reply and records what the member says about itself. Fails if it does not
@@ -187,6 +190,7 @@ pub(crate) fn wire_request(request: &Request) -> proto::AppendRequest {
         digest: None,
         audit: None,
         log_clock_unix_ms: 0,
+        date_unix_ms: 0,
         vote: Some(wire_vote(&request.vote)),
         previous: request.prev_log_id.map(wire_log_id),
         leader_commit: request.leader_commit.map(wire_log_id),

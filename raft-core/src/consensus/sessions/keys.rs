@@ -49,6 +49,10 @@ const OMITTED: u16 = u16::MAX;
 /// Maximum number of old keys removed with one command, so that no transaction removes all.
 const SWEPT_PER_COMMAND: usize = 16;
 
+/// Is added to the id of a released key, with its number. It is far from any id that a caller may
+/// have counted up.
+const RELEASED: u128 = 0x9e37_79b9_7f4a_7c15 << 64;
+
 const HAS_OUTAGES: u32 = 1 << 31;
 const HAS_REQUEST: u64 = 1 << 63;
 
@@ -178,6 +182,23 @@ impl Keys {
     pub(crate) fn find(&self, id: &ClientId) -> Option<(Position, Option<Bytes>)> {
         let key = self.queue.get(self.place(*self.numbers.get(id)?)?)?;
         Some((key.position, key.reply.as_deref().map(Bytes::copy_from_slice)))
+    }
+
+    /// Makes a key unknown again if it was used at this position. Keys leave only by age, so its
+    /// place stays in the queue, under an id that no other place has.
+    pub(crate) fn release(&mut self, id: &ClientId, used_at: Position) {
+        let Some(&number) = self.numbers.get(id) else { return };
+        let key = self.place(number).and_then(|place| self.queue.get_mut(place));
+        let Some(key) = key.filter(|key| key.position == used_at) else { return };
+
+        while self.numbers.contains_key(&key.id) {
+            key.id = u128::from_be_bytes(key.id)
+                .wrapping_add(RELEASED + u128::from(number))
+                .to_be_bytes();
+        }
+        self.numbers.remove(id);
+        self.numbers.insert(key.id, number);
+        self.changed_pages.insert(number / PAGE_KEYS);
     }
 
     /// Adds an unknown key whose reply is the `nth` of the batch. Returns `false` if there is no

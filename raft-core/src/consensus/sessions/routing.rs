@@ -28,7 +28,7 @@ impl Sessions {
 
     /// Compares the request of a repeated key with the first one, if their hashes allow that.
     pub(crate) fn is_same_request(&self, kind: EntryKind) -> Option<bool> {
-        let EntryKind::Keyed { stamp, request_hash } = kind else { return None };
+        let EntryKind::Keyed { stamp, request_hash, .. } = kind else { return None };
         request::compare_hashes(self.keys.as_ref()?.request_of(&stamp.client)?, request_hash?)
     }
 
@@ -41,7 +41,11 @@ impl Sessions {
         kind: EntryKind,
         nth: usize,
     ) -> Option<SessionDecision> {
-        let keys = self.keys.as_ref()?;
+        let keys = self.keys.as_mut()?;
+        if let EntryKind::Keyed { stamp, supersedes: Some(earlier), .. } = kind {
+            keys.release(&stamp.client, earlier);
+        }
+
         let replay = |stamp: SessionStamp| {
             keys.find(&stamp.client).map(|(first, reply)| SessionDecision::Replay(first, reply))
         };
@@ -49,7 +53,7 @@ impl Sessions {
             EntryKind::KeyOpening(_) => Some(SessionDecision::Open(false)),
             // An older client repeats a key without marking it.
             EntryKind::InSession(stamp) if stamp.sequence == 1 => replay(stamp),
-            EntryKind::Keyed { stamp, request_hash } => {
+            EntryKind::Keyed { stamp, request_hash, .. } => {
                 replay(stamp).or_else(|| self.add_key(at, time_unix_ms, stamp, request_hash, nth))
             }
             _ => None,

@@ -6,6 +6,7 @@
 use crate::consensus::machine::worker::Machine;
 use crate::consensus::start::recovery::stopped;
 use crate::error::StartError;
+use crate::types::level::Level;
 use crate::types::obstacle::Obstacle;
 
 /// What a start does about pending migrations.
@@ -32,8 +33,9 @@ impl Rehearsal {
         };
 
         // The migrations may need tables that an empty member has yet to receive.
-        let rehearsed =
-            machine.run(|it| it.holds_data().unwrap_or(false).then(|| it.internal().rehearse()));
+        let rehearsed = machine.run(|it| {
+            it.holds_data().unwrap_or(false).then(|| it.internal().rehearse(Level::PRESENT))
+        });
         match rehearsed.await.map_err(stopped)?.flatten() {
             Some(Obstacle::Differs(why)) => Err(StartError::Migration(why)),
             Some(Obstacle::Fails { version, why }) if version > previous_version => {

@@ -108,6 +108,7 @@ fn entries() -> [(&'static str, LogEntry); 4] {
         session: Some(session),
         payload: Bytes::from_static(b"command"),
         decodable: None,
+        ..proto::Command::default()
     };
     [
         (BLANK, LogEntry::new(at(300), Payload::Blank)),

@@ -84,6 +84,20 @@ impl VoterClocks {
         self.reached(|reading| Some(reading?.wall_ms))
     }
 
+    /// Returns the date, if the wall clocks of a majority agree on one. `own_ms` is preferred,
+    /// because no message has delayed it.
+    pub(crate) fn date(&self, own_ms: u64) -> Option<u64> {
+        let walls = self.0.iter().flatten().flatten().map(|reading| reading.wall_ms);
+        let is_agreed = |wall_ms: &u64| {
+            self.0.iter().all(|set| {
+                let near =
+                    set.iter().flatten().filter(|it| it.wall_ms.abs_diff(*wall_ms) <= SKEW_MS);
+                near.count() > set.len() / 2
+            })
+        };
+        std::iter::once(own_ms).chain(walls).find(is_agreed)
+    }
+
     /// Returns the time at which a new leader's log clock starts, given that of the last command.
     /// It is `None` until a majority has replied and, if it `can_wait`, while the rest matter.
     pub(crate) fn start(&self, applied_ms: u64, can_wait: bool) -> Option<u64> {
@@ -157,6 +171,15 @@ mod tests {
             let starts = [true, false].map(|waits| voters(&[wrong, NOW, 0]).start(LAST, waits));
             assert_eq!(starts, [None, Some(safe)]);
         }
+    }
+
+    #[test]
+    fn the_date_is_that_of_a_majority_or_unknown() {
+        let wrong = NOW - DAY;
+        assert_eq!(voters(&[wrong, NOW, NOW + 9]).date(wrong), Some(NOW));
+        assert_eq!(voters(&[NOW + 9, NOW, wrong]).date(NOW + 9), Some(NOW + 9));
+        assert_eq!(voters(&[NOW, wrong, 0]).date(NOW), None);
+        assert_eq!(voters(&[wrong]).date(wrong), Some(wrong));
     }
 
     #[test]

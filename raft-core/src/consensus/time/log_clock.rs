@@ -5,6 +5,9 @@
 //! survives as long as the cluster keeps running. A suspend stops the monotonic clock, and so
 //! counts as a restart of the node.
 //!
+//! Log time cannot follow wall clocks that are corrected by hours. While the two are apart, the
+//! leader also keeps the *date*, which runs and travels in the same way, but may jump.
+//!
 //! # Invariants
 //!
 //! 1. The clock runs only once a leader has set it since the last start or suspend. The term of
@@ -31,6 +34,9 @@ use crate::runtime::clock::WallClock;
 /// Number of the leader's messages of which a follower takes the least delayed one. That is more
 /// than are under way at once, so those that have waited through a pause do not set the clock back.
 const WINDOW: u32 = 512;
+
+/// Difference from which the date is set anew, in milliseconds. Less is the delay of a message.
+const DATE_STEP_MS: u128 = 250;
 
 /// The clocks of one member at one moment, in milliseconds since 1970.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -72,6 +78,8 @@ struct State {
     window: Window,
     /// Time at which the clock waits after it was slowed down.
     held_ms: u64,
+    /// Difference between the date and the node's uptime; `None` while log time is the date.
+    date_base_ms: Option<i128>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -147,7 +155,8 @@ impl LogClock {
             return;
         }
         if term > state.term {
-            *state = State { term, base_ms, suspends: state.suspends, ..State::default() };
+            let State { suspends, date_base_ms, .. } = *state;
+            *state = State { term, base_ms, suspends, date_base_ms, ..State::default() };
         }
         let messages = state.window.messages + 1;
         let best_ms = state.window.best_base_ms.unwrap_or(base_ms).max(base_ms);
@@ -158,6 +167,22 @@ impl LogClock {
         } else {
             state.base_ms = state.base_ms.max(best_ms);
             state.window = Window { messages, best_base_ms: Some(best_ms) };
+        }
+    }
+
+    /// Returns the date in milliseconds since 1970, or 0 while log time is the date.
+    pub(crate) fn date(&self) -> u64 {
+        let (state, uptime_ms) = self.lock();
+        state.date_base_ms.map_or(0, |base| (base + uptime_ms).clamp(1, u64::MAX.into()) as u64)
+    }
+
+    /// Follows the date of the leader of `term`, as [`LogClock::date`] returns it.
+    pub(crate) fn set_date(&self, term: u64, unix_ms: u64) {
+        let (mut state, uptime_ms) = self.lock();
+        let base_ms = (unix_ms > 0).then(|| i128::from(unix_ms) - uptime_ms);
+        let known = state.date_base_ms.zip(base_ms);
+        if term == state.term && known.is_none_or(|(old, new)| old.abs_diff(new) >= DATE_STEP_MS) {
+            state.date_base_ms = base_ms;
         }
     }
 

@@ -50,7 +50,25 @@ const GAP_CHANGE_MS: u64 = 1000;
 /// only if the wall clocks are set back during an outage.
 const FLOOR_AGE_MS: u64 = 60_000;
 
+/// Gap up to which log time serves as the date, in milliseconds. It never goes back, so it is the
+/// better one while the two are close.
+const DATE_GAP_MS: u64 = 2000;
+
 impl Engine {
+    /// Returns the date for `Command.date_unix_ms`.
+    pub(crate) fn stamped_date(&self) -> u64 {
+        self.clock.date()
+    }
+
+    /// Returns the date that a command would get now, in milliseconds since 1970.
+    pub(crate) fn date(&self) -> u64 {
+        match (self.clock.date(), self.log_time()) {
+            (0, Some(time)) => time.now_unix_ms,
+            (0, None) => self.now_unix_ms(),
+            (date, _) => date,
+        }
+    }
+
     /// Returns the present log time; `None` if no leader has set the clock since this node's start.
     pub(crate) fn log_time(&self) -> Option<LogTime> {
         let Reading { wall_ms, log_ms, term, .. } = self.clock.read(self.progress.log_time());
@@ -136,7 +154,10 @@ impl Engine {
             tokio::select! {
                 () = self.stamps.wanted.notified() => is_wanted = true,
                 changed = summary.changed() => if changed.is_err() { return },
-                () = sleep(INTERVAL) => self.slew(term),
+                () = sleep(INTERVAL) => {
+                    self.slew(term);
+                    self.keep_date(term);
+                }
             }
         }
     }
@@ -168,6 +189,7 @@ impl Engine {
         let applied_ms = self.progress.log_time();
         if is_current || (applied_ms > 0 && self.clock.now(0).is_some()) {
             self.clock.set(term, self.voter_clocks(term).start(applied_ms, can_wait)?.max(1));
+            self.keep_date(term);
         }
         self.clock.in_term(term, applied_ms)
     }
@@ -203,6 +225,16 @@ impl Engine {
             && wall.abs_diff(now) <= SLEWED_MAX_MS
         {
             self.clock.slew_towards(wall);
+        }
+    }
+
+    /// Lets the date follow the wall clocks. It runs on by itself while they disagree.
+    fn keep_date(&self, term: u64) {
+        if self.view.is_leader_of(term)
+            && let Some(now) = self.clock.in_term(term, 0)
+            && let Some(date) = self.voter_clocks(term).date(self.now_unix_ms())
+        {
+            self.clock.set_date(term, if date.abs_diff(now) > DATE_GAP_MS { date } else { 0 });
         }
     }
 

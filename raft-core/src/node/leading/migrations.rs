@@ -5,20 +5,25 @@ use std::time::Duration;
 
 use raft_core_wire::error::ProposeError;
 use raft_core_wire::member::NodeId;
-use raft_core_wire::rpc::propose::deadline;
+use raft_core_wire::rpc::propose::{RETRY_PAUSE, deadline};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
+use crate::consensus::Engine;
 use crate::consensus::machine::worker::Machine;
 use crate::membership::client::MemberClient;
 use crate::node::leading::lead::Lead;
 use crate::node::leading::task::{Leading, PATIENCE};
+use crate::types::level::Level;
 use crate::types::obstacle::MIGRATION_TASK;
 use crate::types::read_level::ReadLevel;
 use crate::types::timers::WakeUp;
 
 /// Time for which a migration is pending before a member looks for the cause by itself.
 const PAUSE: Duration = Duration::from_secs(2);
+
+/// Time for which a migration waits until the levels that members have reported are in the log.
+const RECORDING_WAIT: Duration = Duration::from_secs(10);
 
 /// Commands wait during a rehearsal, so one that is in vain is followed by a pause of this many
 /// times its duration.
@@ -66,10 +71,31 @@ impl Migrations {
         self.check_voters(lead, version)?;
 
         // This comes last, so that few commands can change the data before the proposal.
-        let pause = self.rehearse().await?;
+        let level = self.coming_level(&lead.forward.engine).await;
+        let pause = self.rehearse(level).await?;
         // A voter may have gone back to the previous build, to correct the data that has now
         // passed.
         self.check_voters(lead, version).map(|()| pause)
+    }
+
+    /// Returns the level at which a migration would run. It first waits a moment for members that
+    /// may just not be recorded yet, as in a new cluster.
+    async fn coming_level(&self, engine: &Engine) -> Level {
+        let began = Instant::now();
+        loop {
+            let unable = engine.unable_to_apply(Level::PRESENT);
+            let reported = unable.iter().map(|id| self.members.registry.reported_level(*id));
+            let patience = match reported.min() {
+                None => return Level::PRESENT,
+                Some(None) => PAUSE,
+                Some(Some(level)) if level >= Level::PRESENT => RECORDING_WAIT,
+                Some(Some(_)) => Duration::ZERO,
+            };
+            if began.elapsed() >= patience {
+                return Level::FIRST;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
     }
 
     /// A voter's hello tells of a rollback before its record in the membership does.
@@ -117,7 +143,7 @@ impl Migrations {
             if read.is_err() || pending(wake_ups.borrow().as_ref()) != Some(version) {
                 continue;
             }
-            match self.rehearse().await {
+            match self.rehearse(self.coming_level(engine).await).await {
                 Ok(_) => passed = Some(version),
                 Err(hindrance) => sleep(hindrance.pause).await,
             }
@@ -125,9 +151,9 @@ impl Migrations {
     }
 
     /// Returns the pause before another rehearsal.
-    async fn rehearse(&self) -> Result<Duration, Hindrance> {
+    async fn rehearse(&self, level: Level) -> Result<Duration, Hindrance> {
         let began = Instant::now();
-        let rehearsed = self.machine.run(|machine| machine.internal().rehearse()).await;
+        let rehearsed = self.machine.run(move |machine| machine.internal().rehearse(level)).await;
         let pause = began.elapsed() * PAUSE_FACTOR;
         match rehearsed.map_err(Hindrance::new)? {
             Some(obstacle) => Err(Hindrance { pause, ..Hindrance::new(obstacle) }),

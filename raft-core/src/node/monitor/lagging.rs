@@ -6,6 +6,7 @@
 //!
 //! - A leader is overdue with what the cluster had applied seconds ago
 //!   (`consensus/peers/catch_up.rs`).
+//! - A leader that keeps up only by admitting little is known by its time (`effort.rs`).
 //! - A new leader serves nobody yet, so it gets only a moment for what each voter had applied at
 //!   its first answer. Their later progress does not count, or equal members would take turns.
 //!
@@ -20,6 +21,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::config::Config;
 use crate::consensus::Engine;
+use crate::node::monitor::effort::{Effort, Efforts, Sample};
 use crate::node::monitor::preference;
 use crate::types::status::{Role, Status};
 
@@ -50,6 +52,7 @@ pub(super) struct LagWatch {
     elected: Instant,
     /// Index that each voter had applied at its first answer in that term, and the time of that.
     first_answers: BTreeMap<NodeId, (u64, Instant)>,
+    efforts: Efforts,
 }
 
 impl LagWatch {
@@ -64,6 +67,7 @@ impl LagWatch {
             term: 0,
             elected: Instant::now(),
             first_answers: BTreeMap::new(),
+            efforts: Efforts::default(),
         }
     }
 
@@ -79,6 +83,7 @@ impl LagWatch {
                 self.term = term;
                 self.elected = Instant::now();
                 self.first_answers.clear();
+                self.efforts = Efforts::default();
             }
 
             let interval = if applied.term < term {
@@ -131,7 +136,10 @@ impl LagWatch {
 
     async fn look(&mut self, applied: u64) {
         self.engine.keep_leadership(self.term);
-        let successor = self.candidates().into_iter().find(|id| self.is_far_ahead(*id, applied));
+        self.note_efforts(applied);
+        let is_better =
+            |id: &NodeId| self.is_far_ahead(*id, applied) || self.efforts.is_outrun_by(*id);
+        let successor = self.candidates().into_iter().find(is_better);
         if let Some(to) = successor {
             tracing::warn!(
                 to,
@@ -141,6 +149,18 @@ impl LagWatch {
             self.last_transfer = Some(Instant::now());
             self.engine.transfer_leadership(to).await;
         }
+    }
+
+    fn note_efforts(&mut self, applied: u64) {
+        let of_follower = |id: NodeId| {
+            let report = self.engine.follower(id).report();
+            (id, Effort { applied: report.applied, busy_micros: report.busy_micros })
+        };
+        self.efforts.add(Sample {
+            at: Instant::now(),
+            own: Effort { applied, busy_micros: self.engine.busy_micros() },
+            followers: self.engine.successors().into_iter().map(of_follower).collect(),
+        });
     }
 
     /// Returns the voters to which this leader may hand over now, the best first.

@@ -12,6 +12,7 @@ use crate::telemetry::metrics::build::build;
 use crate::telemetry::metrics::labels::PeerLabels;
 use crate::telemetry::metrics::{Metrics, peer};
 use crate::types::status::{Role, Status};
+use crate::types::store_link::StoreLink;
 
 /// Input of the metrics page.
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub(crate) struct PageInput<'a> {
     pub(crate) metrics: &'a Metrics,
     /// Disk space, and whether commands are rejected because of it.
     pub(crate) low_disk: &'a LowDisk,
+    /// Figures of a store that has any.
+    pub(crate) store: Option<&'a StoreLink>,
     /// Failures of background tasks.
     pub(crate) task_errors: &'a TaskErrors,
     /// Statistics of the log.
@@ -54,6 +57,7 @@ pub(crate) fn expose(input: &PageInput<'_>) -> Page {
     let peers = input.metrics.peers();
     peer::expose(&mut page, peers.iter().map(|(id, peer)| (input.labels.get(*id), &**peer)));
     expose_disk(&mut page, input);
+    input.store.inspect(|store| expose_store(&mut page, store));
     expose_lag(&mut page, input);
     expose_queues(&mut page, input);
     expose_tasks(&mut page, input.task_errors);
@@ -140,6 +144,13 @@ fn expose_disk(page: &mut Page, input: &PageInput<'_>) {
     ] {
         page.gauge(name, "", help, value);
     }
+}
+
+fn expose_store(page: &mut Page, store: &StoreLink) {
+    page.metric("turns_total", "", "Turns that this node has taken, by cause.", &store.turns);
+    page.metric("store_bytes", "", "Size of the SQLite database.", &store.bytes);
+    page.metric("store_wal_bytes", "", "Size of its write-ahead log.", &store.wal_bytes);
+    page.metric("store_migration", "", "Number of its last migration.", &store.migration);
 }
 
 fn expose_lag(page: &mut Page, input: &PageInput<'_>) {

@@ -54,6 +54,7 @@ fn full() -> String {
         status: &status,
         metrics: &metrics,
         low_disk: &LowDisk::default(),
+        store: Some(&crate::types::store_link::StoreLink::new(false, |_| 0)),
         log,
         purged_index: 5,
         time_gap_ms: -1500,

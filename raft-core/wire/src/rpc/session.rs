@@ -120,6 +120,16 @@ pub async fn try_propose_hashed<P: Propose>(
     propose_keyed(proposer, request, command, timeout, Overload::Fail).await
 }
 
+/// Works like [`propose_request`], and leaves it to the caller to judge `is_same_request`.
+pub async fn propose_hashed<P: Propose>(
+    proposer: &P,
+    request: KeyedRequest,
+    command: Command,
+    timeout: Duration,
+) -> Outcome {
+    propose_keyed(proposer, request, command, timeout, Overload::Wait).await
+}
+
 fn unless_reused(outcome: Outcome) -> Outcome {
     let applied = outcome?;
     match applied.is_same_request {
@@ -262,6 +272,12 @@ pub async fn open_session_as<P: Propose>(
     let id = key.session_id();
     open(proposer, id, 1, deadline(timeout)).await?;
     Ok(Session::new(proposer, id, 1, SessionOrigin::Named))
+}
+
+/// Returns a handle of the same session that takes another way to the leader.
+#[must_use]
+pub fn through<P, Q>(session: &Session<P>, proposer: Q) -> Session<Q> {
+    Session { proposer, origin: session.origin, numbers: Arc::clone(&session.numbers) }
 }
 
 /// Resumes a session at the number `next_sequence`, at least 1.

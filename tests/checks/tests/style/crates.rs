@@ -84,7 +84,7 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "raft-core-sqlite",
-        uses: "raft-core raft-core-ops",
+        uses: "raft-core raft-core-base raft-core-ops",
         not_itself: "openraft axum",
         not_at_all: "sled redb",
     },

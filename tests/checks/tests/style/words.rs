@@ -53,8 +53,8 @@ const NAMED: [Named; 10] = [
     Named {
         words: &["unsafe"],
         below: EVERYWHERE,
-        allowed: &["raft-core/sim/src/system.rs"],
-        why: "only simulations need it, for time and randomness",
+        allowed: &["raft-core/sim/src/system.rs", "raft-core/sqlite/src/raw.rs"],
+        why: "only simulations need it, and the few calls of SQLite that rusqlite lacks",
     },
     Named {
         words: &["sled"],

@@ -2,6 +2,7 @@
 
 mod backup;
 mod calls;
+mod closures;
 mod commands;
 mod fields;
 mod image;
@@ -23,6 +24,8 @@ use crate::figure::Figure;
 pub(crate) enum Case {
     /// The calls of a `Database`, against a typed `SqliteMachine`.
     Calls,
+    /// Transactions as closures, against the same work as lists of statements.
+    Closures,
     /// Writes to SQLite, against the same members without SQLite's syncs.
     Syncs,
     /// Reads of one row, against one thread with a queue.
@@ -52,6 +55,7 @@ impl Case {
     pub(crate) async fn measure(self, bench: &Bench) -> Result<Vec<Figure>> {
         match self {
             Case::Calls => Box::pin(calls::measure(bench)).await,
+            Case::Closures => Box::pin(closures::measure(bench)).await,
             Case::Syncs => Box::pin(syncs::measure(bench)).await,
             Case::Reads => Box::pin(reads::measure(bench)).await,
             Case::Migration => Box::pin(migration::measure(bench)).await,

@@ -18,7 +18,10 @@ pub(crate) const CALLERS: usize = 64;
 type Call = Arc<dyn Fn(usize, u64) -> BoxFuture<'static, Result<()>> + Send + Sync>;
 
 /// The calls of one side of a comparison.
-pub(crate) struct Side(Call);
+pub(crate) struct Side {
+    call: Call,
+    callers: usize,
+}
 
 impl Side {
     /// The callers are spread over the `targets`. Each call gets its target and a random number.
@@ -30,17 +33,22 @@ impl Side {
         T: Clone + Send + Sync + 'static,
         F: Future<Output = Result<()>> + Send + 'static,
     {
-        Side(Arc::new(move |caller: usize, random: u64| -> BoxFuture<'static, Result<()>> {
+        let call = move |caller: usize, random: u64| -> BoxFuture<'static, Result<()>> {
             Box::pin(call(targets[caller % targets.len()].clone(), random))
-        }))
+        };
+        Side { call: Arc::new(call), callers: CALLERS }
+    }
+
+    pub(crate) fn with_callers(self, callers: usize) -> Side {
+        Side { callers, ..self }
     }
 
     /// Returns the calls per second. Fails if one of them does.
     async fn rate(&self, window: Duration, seeds: &mut Random) -> Result<f64> {
         let began = Instant::now();
         let mut callers = JoinSet::new();
-        for caller in 0..CALLERS {
-            let call = Arc::clone(&self.0);
+        for caller in 0..self.callers {
+            let call = Arc::clone(&self.call);
             let mut random = Random::new(seeds.number());
             callers.spawn(async move {
                 let mut calls = 0_u64;

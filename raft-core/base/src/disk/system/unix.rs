@@ -27,6 +27,11 @@ pub(crate) fn descriptor_limit() -> Option<u64> {
     getrlimit(Resource::Nofile).current
 }
 
+#[cfg(feature = "sysinfo")]
+pub(crate) fn data_limit() -> Option<u64> {
+    getrlimit(Resource::Data).current
+}
+
 pub(crate) fn raise_descriptor_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = maximum.unwrap_or(OPEN_MAX);

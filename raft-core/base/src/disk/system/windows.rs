@@ -34,6 +34,11 @@ pub(crate) fn descriptor_limit() -> Option<u64> {
     None
 }
 
+#[cfg(feature = "sysinfo")]
+pub(crate) fn data_limit() -> Option<u64> {
+    None
+}
+
 pub(crate) fn raise_descriptor_limit() {}
 
 pub(crate) fn open(options: &mut OpenOptions, path: &Path) -> io::Result<File> {

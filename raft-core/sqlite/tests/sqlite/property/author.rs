@@ -31,7 +31,7 @@ const GUARDED_VALUES: [&str; 8] = [
 ];
 
 /// One statement of a transaction of a `Database`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Call {
     pub(super) sql: String,
     /// Only a write has one.
@@ -70,14 +70,24 @@ impl Author {
         Step::Seeded([self.random.below(256) as u8; 32], command)
     }
 
-    /// Returns the statements of a transaction. A `Database` takes no loops and no savepoints.
+    /// Returns the statements of a transaction of a `Database`.
     pub(super) fn transaction(&mut self) -> Vec<Call> {
         let count = 1 + self.random.below(2) * self.random.below(3);
         (0..count).flat_map(|_| self.calls()).collect()
     }
 
     fn calls(&mut self) -> Vec<Call> {
-        let (sql, expected_rows) = match self.random.below(8) {
+        let (sql, expected_rows) = match self.random.below(10) {
+            3 if !self.is_plain => {
+                let local = "INSERT INTO log VALUES (datetime('now', 'localtime'))";
+                (self.pick(&["ANALYZE", "PRAGMA optimize", local]).into(), None)
+            }
+            4 => {
+                let table = self.name();
+                let parent = self.random.below(12);
+                let early = format!("INSERT INTO {table} (a, b) VALUES ({parent}, {parent})");
+                (format!("{early}; INSERT INTO t0 (id, a, b) VALUES ({parent}, 20, NULL)"), None)
+            }
             0 => (self.read(), None),
             1 => (self.write(), Some(self.random.below(2))),
             2 => {
@@ -148,8 +158,11 @@ impl Author {
             "UNIQUE ON CONFLICT REPLACE",
             "CHECK (a IS NOT 3)",
         ]);
+        let deferred =
+            if self.is_old { "" } else { "REFERENCES t0 (id) DEFERRABLE INITIALLY DEFERRED" };
         let b = self.pick_of(
             &[
+                deferred,
                 "DEFAULT '2020-01-02'",
                 "DEFAULT 1 REFERENCES t0 (id) ON DELETE CASCADE",
                 "REFERENCES t0 (id) ON UPDATE SET NULL",
@@ -168,6 +181,8 @@ impl Author {
                 "INSERT INTO words VALUES (quote(new.a))",
                 "INSERT INTO box VALUES (NULL, 1, 5)",
                 "INSERT INTO log VALUES (new.a)",
+                "INSERT INTO log SELECT * FROM (WITH RECURSIVE n (i) AS
+                    (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2) SELECT i FROM n)",
                 "SELECT RAISE(ROLLBACK, 'no') WHERE new.a = 7",
                 "SELECT RAISE(ABORT, 'no') WHERE new.a = 5",
             ],
@@ -237,7 +252,11 @@ impl Author {
         let or = self.pick(&["", "", "", "OR IGNORE", "OR REPLACE", "OR FAIL", "OR ROLLBACK"]);
         let n = self.random.below(5);
         let insert = format!("INSERT {or} INTO {table}");
-        match self.random.below(15) {
+        match self.random.below(16) {
+            15 => format!(
+                "WITH RECURSIVE n (i) AS (SELECT {n} UNION ALL SELECT i + 1 FROM n WHERE i < 5)
+                 {insert} (a) SELECT i FROM n"
+            ),
             0..3 => format!("{insert} (a) VALUES ({a})"),
             3 => format!("{insert} (id, a, b) VALUES ({id}, {a}, {b})"),
             4 => format!("{insert} (id, a) VALUES ({id}, {a}), (NULL, {b})"),

@@ -1,24 +1,47 @@
-//! Random transactions go through the handles of three members of a `Database`. One member misses
-//! each round, and a migration is rolled out between the rounds. Seeds that draw clocks and random
-//! values have no oracle and no migration, and only their members are compared.
+//! Random transactions go through the handles of three members of a `Database`, as lists, texts and
+//! closures. One member misses each round, and so has other batches. A migration is rolled out
+//! between the rounds. Seeds that draw clocks, statistics and random values have no oracle and no
+//! migration, and only their members are compared.
 
 use std::path::PathBuf;
 
 use raft_core::testing::Random;
-use raft_core_sqlite::{Database, Error, Rejected, Row, Service, SqliteMachine as _, sql};
+use raft_core_sqlite::{
+    Database, Error, Rejected, Row, Service, SqliteMachine as _, Transaction, sql,
+};
 use rusqlite::Connection;
 use telegraph_test_support::{PATIENCE, until};
 
 use super::author::{Author, Call};
 use crate::club::Site;
 use crate::images::assert_same_schema;
-use crate::oracle::{Oracle, rows};
+use crate::oracle::{Oracle, rejection, rows};
 use crate::script::{Outcome, Script, migration, query, show_row};
 
 const MEMBERS: usize = 3;
 
 /// Number of transactions in a round.
 const TRANSACTIONS: usize = 24;
+
+#[derive(Clone, Copy, Debug)]
+enum Way {
+    List,
+    /// One text with all statements.
+    Text,
+    Closure,
+}
+
+/// Why a closure has undone its transaction.
+enum Ended {
+    Surprised(String),
+    Failed(Error),
+}
+
+impl From<Error> for Ended {
+    fn from(error: Error) -> Ended {
+        Ended::Failed(error)
+    }
+}
 
 struct Cluster {
     members: Vec<Database>,
@@ -105,10 +128,21 @@ impl Cluster {
         let mut outcomes = Vec::new();
         for nth in present.into_iter().cycle().take(TRANSACTIONS) {
             let calls = author.transaction();
-            let outcome = send(&self.members[nth], &calls).await;
+            let is_one_text = calls.iter().all(|call| call.expected_rows.is_none());
+            let way = match author.random.below(3) {
+                0 => Way::Closure,
+                1 if is_one_text => Way::Text,
+                _ => Way::List,
+            };
+            let outcome = send(&self.members[nth], &calls, way).await;
             if let Some(oracle) = oracle {
-                let expected = oracle.transact(|db| run(db, &calls));
-                assert_eq!(outcome, expected, "{calls:?} after {:#?}", self.migrations);
+                // A `Database` keeps the code of a failure that rolls back.
+                let mut failure = None;
+                let expected = oracle.transact(|db| {
+                    run(db, &calls, way).inspect_err(|error| failure = Some(rejection(error)))
+                });
+                let expected = expected.map_err(|reason| failure.unwrap_or(reason));
+                assert_eq!(outcome, expected, "{way:?} of {calls:?} after {:#?}", self.migrations);
             }
             outcomes.push(outcome);
         }
@@ -130,11 +164,12 @@ impl Cluster {
             assert_eq!(found, *expected.get_or_insert_with(|| found.clone()), "member {nth}");
             assert_same_schema(&self.path(0), &self.path(nth));
         }
+        self.members[0].compare().await.unwrap();
     }
 }
 
 /// Runs a transaction on a member.
-async fn send(db: &Database, calls: &[Call]) -> Outcome {
+async fn send(db: &Database, calls: &[Call], way: Way) -> Outcome {
     let statement = |call: &Call| match call.expected_rows {
         Some(rows) => sql(&call.sql, ()).expect_rows(rows),
         None => sql(&call.sql, ()),
@@ -145,31 +180,60 @@ async fn send(db: &Database, calls: &[Call]) -> Outcome {
         show_effect(outcome.changed(), &rows.join(","))
     };
 
-    let result = match calls {
-        [Call { sql, expected_rows: None }] if !is_query(sql) && !sql.contains("RETURNING") => {
-            db.execute(sql, ()).await.map(|changed| show_effect(changed, ""))
-        }
-        _ => {
+    let result = match way {
+        Way::List => {
             let outcomes = db.transaction(calls.iter().map(statement)).await;
             outcomes.map(|all| String::from_iter(all.iter().map(effect)))
+        }
+        Way::Text => {
+            let text = String::from_iter(calls.iter().map(|call| format!("{};\n", call.sql)));
+            db.execute(&text, ()).await.map(|changed| show_effect(changed, ""))
+        }
+        Way::Closure => {
+            let calls = calls.to_vec();
+            match db.write(move |tx| run_in_closure(tx, &calls)).await {
+                Ok(effects) | Err(Ended::Surprised(effects)) => Ok(effects),
+                Err(Ended::Failed(error)) => Err(error),
+            }
         }
     };
     result.or_else(|error| match error {
         Error::UnexpectedRows { statement, rows, .. } => Ok(show_surprise(statement, rows)),
         Error::Rejected { reason, .. } => Err(reason),
-        Error::Sqlite(_) => Err(Rejected::Sqlite(error.sqlite_code().unwrap())),
+        Error::Sqlite(error) => Err(rejection(&error)),
         other => panic!("{other}: {calls:?}"),
     })
 }
 
+fn run_in_closure(tx: &Transaction<'_>, calls: &[Call]) -> Result<String, Ended> {
+    let statements = calls.iter().map(|call| tx.prepare(&call.sql));
+    let statements = statements.collect::<Result<Vec<_>, _>>().map_err(Error::from)?;
+
+    let mut effects = String::new();
+    for (nth, (call, mut statement)) in calls.iter().zip(statements).enumerate() {
+        let show = |row: &rusqlite::Row<'_>| {
+            Ok(show_row((0..).map_while(|column: usize| row.get_ref(column).ok())))
+        };
+        let rows = statement.query_map([], show).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+        let rows = rows.map_err(Error::from)?.join(",");
+        let changed = if is_query(&call.sql) { 0 } else { tx.changes() };
+        if call.expected_rows.is_some_and(|expected| expected != changed) {
+            return Err(Ended::Surprised(show_surprise(nth, changed)));
+        }
+        effects += &show_effect(changed as usize, &rows);
+    }
+    Ok(effects)
+}
+
 /// Runs the statements in a transaction of plain SQLite.
-fn run(db: &Connection, calls: &[Call]) -> rusqlite::Result<String> {
+fn run(db: &Connection, calls: &[Call], way: Way) -> rusqlite::Result<String> {
     // A member compiles all statements before it proposes any.
     for call in calls {
         db.prepare(&call.sql)?;
     }
 
     let mut effects = String::new();
+    let mut all_changed = 0;
     for (nth, Call { sql, expected_rows }) in calls.iter().enumerate() {
         let rows = query(db, sql)?;
         let changed = if is_query(sql) { 0 } else { db.changes() };
@@ -178,8 +242,9 @@ fn run(db: &Connection, calls: &[Call]) -> rusqlite::Result<String> {
             return Ok(show_surprise(nth, changed));
         }
         effects += &show_effect(changed as usize, &rows);
+        all_changed += changed as usize;
     }
-    Ok(effects)
+    Ok(if let Way::Text = way { show_effect(all_changed, "") } else { effects })
 }
 
 fn is_query(sql: &str) -> bool {

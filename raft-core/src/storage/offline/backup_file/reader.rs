@@ -37,6 +37,7 @@ pub(crate) struct BackupReader<R = File> {
 
 /// A part of a backup.
 #[derive(Debug, PartialEq)]
+#[expect(clippy::large_enum_variant, reason = "a reader holds one item at a time")]
 pub(crate) enum BackupItem {
     /// The next chunk of the snapshot's body.
     Body(Bytes),

@@ -1,5 +1,6 @@
-//! The end of the way back to 0.2.0, on SQLite. The release serves all that the present code has
-//! written, until a level begins. From then on, it refuses the data and leaves it whole.
+//! The end of the way back to 0.2.0, on SQLite. The release serves the data until a level
+//! begins, as it does with the first write once all members are upgraded. From then on, it refuses
+//! the data and leaves it whole.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -30,24 +31,15 @@ const GRANTS: [&str; 3] = [
 fn a_rollback_works_until_a_level_begins() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path();
-    play(root, Old, BUILD, &["migrate", GRANTS[0]]);
-    let written = play(root, New, BUILD, &[GRANTS[1], "dump", "die"]);
+    let written = play(root, Old, BUILD, &["migrate", GRANTS[0], GRANTS[1], "dump"]);
+    assert_eq!(play(root, New, BUILD, &["snapshot", "dump", "die"])[1], written[3]);
 
-    roll_back(root, &written);
+    roll_back(root, &written[2..]);
     begin_level_and_check_refusals(root);
 }
 
-#[test]
-#[ignore = "needs a release: mixed.sh"]
-fn the_release_serves_a_database_that_the_present_code_has_created() {
-    let directory = tempfile::tempdir().unwrap();
-    let root = directory.path();
-    let written = play(root, New, BUILD, &["migrate", GRANTS[0], "snapshot", GRANTS[1], "dump"]);
-    roll_back(root, &written[3..]);
-}
-
-/// The release must repeat the present code's answers to the second write and to a dump, also if it
-/// has to rebuild the database. The present code then does the same for the release.
+/// The release must repeat its answers to the second write and to a dump, also if it has to rebuild
+/// the database. The present code then repeats the release's answers to a further write.
 fn roll_back(root: &Path, written: &[Value]) {
     let rebuilt = copy_without(root, &["store"]);
     assert_eq!(play(rebuilt.path(), Old, BUILD, &[GRANTS[1], "dump"]), written);
@@ -55,7 +47,8 @@ fn roll_back(root: &Path, written: &[Value]) {
 
     let later = play(root, Old, BUILD, &[GRANTS[2], "dump", "die"]);
     assert_eq!(later[0][0], "[Integer(3)]");
-    assert_eq!(play(root, New, BUILD, &[GRANTS[2], "dump"]), later);
+    let upgraded = copy_without(root, &[]);
+    assert_eq!(play(upgraded.path(), New, BUILD, &[GRANTS[2], "dump"]), later);
 }
 
 /// Checks the data while the level is only in the log, and again once it is in a snapshot.

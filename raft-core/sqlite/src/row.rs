@@ -1,61 +1,19 @@
-//! What a write returns, as typed rows.
+//! Values that have left SQLite, and their conversion to Rust's types.
 
 use rusqlite::types::{FromSql, ValueRef};
 
-use crate::database::machine::{Effect, Reply};
-use crate::database::value::Value;
 use crate::error::Error;
+use crate::value::Value;
 
-/// What one statement of a transaction has done.
-#[derive(Clone, Debug)]
-pub struct Outcome {
-    changed: u64,
-    pub(crate) rows: Vec<Row>,
-}
-
-/// A row that a write has returned.
-#[derive(Clone, Debug)]
-pub struct Row(Vec<Value>);
+/// A row that a write has returned, or the key of a changed one.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Row(pub(crate) Vec<Value>);
 
 /// A type that a [`Row`] converts to: one of rusqlite's values for its first column, or a tuple of
 /// up to twelve for as many columns. The compiler finds the `Shape`, which tells these apart.
 pub trait FromRow<Shape>: Sized {
     /// Converts the row.
     fn from_row(row: &Row) -> Result<Self, Error>;
-}
-
-impl Outcome {
-    /// Returns the outcome of each statement of a transaction.
-    pub(crate) fn all_of(reply: Reply) -> Result<Vec<Outcome>, Error> {
-        match reply {
-            Reply::Committed(effects) => Ok(effects.into_iter().map(Outcome::new).collect()),
-            Reply::UnexpectedRows { statement, rows } => {
-                Err(Error::UnexpectedRows { statement: statement as usize, rows })
-            }
-        }
-    }
-
-    fn new(Effect { changed, rows }: Effect) -> Outcome {
-        Outcome { changed, rows: rows.into_iter().map(Row).collect() }
-    }
-
-    /// Returns the number of rows that the statement itself has inserted, updated or deleted.
-    #[must_use]
-    pub fn changed(&self) -> usize {
-        self.changed as usize
-    }
-
-    /// Returns the first row of a query or a `RETURNING`. Fails with [`Error::UnreadableRow`] if
-    /// there is none.
-    pub fn row<T: FromRow<Shape>, Shape>(&self) -> Result<T, Error> {
-        let first = self.rows.first().ok_or(rusqlite::Error::QueryReturnedNoRows);
-        T::from_row(first.map_err(Error::UnreadableRow)?)
-    }
-
-    /// Returns all its rows.
-    pub fn rows<T: FromRow<Shape>, Shape>(&self) -> Result<Vec<T>, Error> {
-        self.rows.iter().map(T::from_row).collect()
-    }
 }
 
 impl Row {

@@ -18,8 +18,8 @@ pub(crate) enum Value {
 }
 
 /// Bytes that are encoded in one piece, where a `Vec` would be encoded byte by byte.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Blob(Vec<u8>);
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Blob(pub(crate) Vec<u8>);
 
 impl Value {
     pub(crate) fn as_ref(&self) -> ValueRef<'_> {
@@ -32,6 +32,34 @@ impl Value {
             Value::RawText(Blob(bytes)) => ValueRef::Text(bytes),
         }
     }
+}
+
+/// Passes bytes to a hash that no other value would give. Logs contain such hashes.
+pub(crate) fn hash(value: ValueRef<'_>, mut update: impl FnMut(&[u8])) {
+    let (tag, number, bytes) = match value {
+        ValueRef::Null => (b'n', 0, &[][..]),
+        ValueRef::Integer(number) => (b'i', number.cast_unsigned(), &[][..]),
+        ValueRef::Real(number) => (b'r', number.to_bits(), &[][..]),
+        ValueRef::Text(bytes) => (b't', bytes.len() as u64, bytes),
+        ValueRef::Blob(bytes) => (b'b', bytes.len() as u64, bytes),
+    };
+    let mut head = [tag; 9];
+    head[..8].copy_from_slice(&number.to_le_bytes());
+    update(&head);
+    if !bytes.is_empty() {
+        update(bytes);
+    }
+}
+
+/// Returns a checksum of a row. The sum of several does not depend on their order.
+pub(crate) fn checksum<'a>(values: impl Iterator<Item = ValueRef<'a>>) -> u64 {
+    let mut crc = 0;
+    for value in values {
+        hash(value, |bytes| crc = crc32c::crc32c_append(crc, bytes));
+    }
+    // A CRC is linear, so a plain sum could miss values that two rows have exchanged.
+    let spread = (u64::from(crc) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    spread ^ (spread >> 29)
 }
 
 impl From<ValueRef<'_>> for Value {
