@@ -13,7 +13,7 @@ use crate::machine::Definition;
 use crate::schema::{self, Object, quote};
 use crate::state::Migrated;
 use crate::writer::Writer;
-use crate::{image, vetting};
+use crate::{image, syntax, vetting};
 
 /// What a migration can create: tables with their columns, indexes, views and triggers.
 const NAMES: &str = "SELECT lower(type || ' ' || name) FROM sqlite_schema
@@ -155,7 +155,7 @@ fn check_number(
         )));
     }
 
-    let doubts = doubts(&found, &stages, number);
+    let doubts = doubts(&found, &stages, empty.definition.migrations, number);
     if is_trusted || doubts.is_empty() {
         return Ok(());
     }
@@ -176,8 +176,19 @@ fn signs_of_fewer(found: &Stage, stages: &[Stage], number: usize) -> Vec<String>
     lacking.chain(dropped.map(|name| format!("it still has the {name}"))).collect()
 }
 
+/// Returns whether a migration only creates what does not exist, and so does no harm twice.
+fn is_repeatable(sql: &str) -> bool {
+    syntax::statements(sql).all(|statement| {
+        let words = Vec::from_iter(syntax::words(statement.sql).take(6));
+        match words.first().map_or("", String::as_str) {
+            "create" => words.array_windows().any(|[a, b, c]| [a, b, c] == ["if", "not", "exists"]),
+            verb => matches!(verb, "begin" | "commit" | "end" | "pragma"),
+        }
+    })
+}
+
 /// Returns what suggests another number, although it may have another cause.
-fn doubts(found: &Stage, stages: &[Stage], number: usize) -> Vec<String> {
+fn doubts(found: &Stage, stages: &[Stage], migrations: &[&str], number: usize) -> Vec<String> {
     let mut all = Vec::new();
     let version = found.user_version;
     // The migrations may set it themselves, in a way of their own.
@@ -188,7 +199,8 @@ fn doubts(found: &Stage, stages: &[Stage], number: usize) -> Vec<String> {
 
     for name in &found.names {
         let creator = stages.iter().position(|stage| stage.names.contains(name));
-        if let Some(later) = creator.filter(|it| *it > number) {
+        if let Some(later) = creator.filter(|it| *it > number && !is_repeatable(migrations[it - 1]))
+        {
             all.push(format!("it has the {name}, which migration {later} creates"));
         }
     }

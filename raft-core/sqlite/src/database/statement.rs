@@ -248,8 +248,8 @@ fn objection(sql: &str) -> Option<String> {
         "rollback" if syntax::words(sql).any(|word| word == "to") => None,
         _ if statistics::is_analysis(sql) => None,
         "begin" | "commit" | "end" | "rollback" => Some(
-            "each call or closure is one transaction, which is committed unless it fails; leave \
-             this statement out",
+            "each call or closure is one transaction, which is committed unless it fails, so \
+             BEGIN and COMMIT can only enclose a whole text",
         ),
         "vacuum" => Some("see \"Shrink a member's file\" in the SQLite guide"),
         "pragma" => Some("set up connections in `connect`, and ask for a pragma in a read"),

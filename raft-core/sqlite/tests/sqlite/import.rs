@@ -87,6 +87,18 @@ fn a_user_version_passes_if_it_is_the_number_or_the_migrations_have_set_it() {
     Store::<Dated>::import(path("dated.db"), 1, path("dated.backup")).unwrap();
 }
 
+service!(Careful, &["CREATE TABLE IF NOT EXISTS prices (amount)"]);
+service!(Seeding, &["CREATE TABLE IF NOT EXISTS prices (amount); INSERT INTO prices VALUES (1)"]);
+
+#[test]
+fn a_migration_that_does_no_harm_twice_contradicts_no_number() {
+    let directory = tempfile::tempdir().unwrap();
+    let [source, backup] = ["source.db", "backup"].map(|name| directory.path().join(name));
+    plain(&source, "CREATE TABLE prices (amount)");
+    assert_fails(Store::<Seeding>::import(&source, 0, &backup), "which migration 1 creates");
+    Store::<Careful>::import(&source, 0, &backup).unwrap();
+}
+
 #[test]
 fn an_import_says_how_to_load_a_dump() {
     let directory = tempfile::tempdir().unwrap();

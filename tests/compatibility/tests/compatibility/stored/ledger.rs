@@ -113,16 +113,21 @@ pub(super) fn write(programs: Programs, program: &str) -> TempDir {
     directory
 }
 
-/// Each repeated posting must get its first reply, and change nothing.
+/// Each posting that was applied must get its first reply again, and change nothing.
 fn check_postings(root: &Path, program: &str) {
     let mut ledger = Ledger::start(root, New, program, "");
     assert_eq!([ledger.balance("cash"), ledger.balance("bank")], [120, 7]);
     assert_eq!(ledger.post("deposit", 5000), Some(5120));
 
     assert_eq!(ledger.post("sale", 25), Some(125));
-    assert_eq!(ledger.post("too much", -1000), None);
     assert_eq!(ledger.post("refund", -5), Some(120));
     assert_eq!(ledger.balance("cash"), 5120);
+
+    // In a `Database`, a condition that has failed leaves the key unused.
+    let retried = (program == DATABASE).then_some(4120);
+    for _ in 0..2 {
+        assert_eq!(ledger.post("too much", -1000), retried);
+    }
     assert!(ledger.process.terminate().success());
 }
 

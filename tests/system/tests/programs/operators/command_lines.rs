@@ -10,8 +10,8 @@ const HOST: &str = "examples/seats";
 const MANAGER: &str = "telegraph-manager";
 const EMBEDDER: &str = "examples/own_main";
 
-/// These are about typed commands, idempotency keys, and certificates from another issuer.
-const NOT_IN_MANAGER: &str = "client log strict --idempotency-keys --idempotency-ttl \
+/// These are about typed commands, SQLite, idempotency keys, and certificates from another issuer.
+const NOT_IN_MANAGER: &str = "client compare log strict --idempotency-keys --idempotency-ttl \
                               --keep-log-bytes --keep-reply-bytes --server-name";
 
 /// An embedder has its own settings file, HTTP server and log.
