@@ -149,3 +149,25 @@ async fn new_code_waits_for_a_migration_that_changes_data_unless_that_is_harmles
     tokio::join!(new.execute(insert, ()), finishing).0.unwrap();
     assert_eq!(ask(&new, "SELECT price FROM parents").await, "1000,1000");
 }
+
+/// Adds a function that an index calls. A later build changes its result.
+fn add_rank<const SIGN: i64>(db: &mut Connection) -> rusqlite::Result<()> {
+    let flags = FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
+    db.create_scalar_function("rank_of", 1, flags, |call| Ok(call.get::<i64>(0)? * SIGN))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_that_a_new_build_would_misread_is_rebuilt_at_its_start() {
+    const RANKED: Service = Service::new(
+        "ranks",
+        &["CREATE TABLE t (n); CREATE INDEX by_rank ON t (rank_of(n));
+           INSERT INTO t VALUES (1), (2), (3)"],
+    );
+    let mut team = Team::of(RANKED.connect(add_rank::<1>)).await;
+    for nth in 0..3 {
+        team.stop(nth).await;
+        team.start(nth, RANKED.connect(add_rank::<-1>)).await;
+    }
+    assert_eq!(team.members[0].execute("DELETE FROM t WHERE n = 2", ()).await.unwrap(), 1);
+    assert_eq!(ask(&team.members[1], "SELECT n FROM t WHERE rank_of(n) = -3").await, "3");
+}

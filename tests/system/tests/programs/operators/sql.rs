@@ -1,12 +1,14 @@
 //! A service that keeps its SQL, as its operator and its callers see it.
 
-use std::io::{Write as _, read_to_string};
+use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _, read_to_string};
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Command, Stdio};
+use std::time::UNIX_EPOCH;
 
 use serde_json::{Value, json};
 use telegraph_test_support::{
-    Process, assert_no_crash, built, clean_command, eventually, free_address, shown,
+    PATIENCE, Process, assert_no_crash, built, clean_command, eventually, free_address, shown,
 };
 use tempfile::TempDir;
 
@@ -14,30 +16,41 @@ const POSTINGS: &str = "SELECT account, amount FROM postings ORDER BY rowid";
 
 /// A working directory for one node. Its commands find the data directory by its variable.
 struct Site {
+    program: &'static str,
     directory: TempDir,
     http: SocketAddr,
 }
 
 impl Site {
     fn new() -> Site {
-        Site { directory: TempDir::new().unwrap(), http: free_address() }
+        Site {
+            program: "examples/sql_ledger",
+            directory: TempDir::new().unwrap(),
+            http: free_address(),
+        }
     }
 
     fn command(&self, words: &[&str]) -> Command {
-        let mut command = clean_command(built("examples/sql_ledger"));
+        let mut command = clean_command(built(self.program));
         command.args(words).current_dir(&self.directory).stdin(Stdio::null());
-        command.env("LEDGER_DATA_DIR", "node").env("TMPDIR", self.directory.path());
+        command.env("LEDGER_DATA_DIR", "node").env("BOARD_DATA_DIR", "node");
+        command.env("TMPDIR", self.directory.path());
         command
     }
 
     fn start(&self) -> Process {
+        self.start_with(|_| {})
+    }
+
+    fn start_with(&self, prepare: impl FnOnce(&mut Command)) -> Process {
         let http = self.http.to_string();
-        let serve = self.command(&["serve", "--dev", "--db", "ledger.db", "--http", &http]);
+        let mut serve = self.command(&["serve", "--dev", "--db", "ledger.db", "--http", &http]);
+        prepare(&mut serve);
         let mut node = Process::of(serve, self.directory.path().join("log"));
         node.start();
         eventually("its tables", || {
             node.assert_running();
-            let answer = self.command(&["cluster", "query", POSTINGS]).output().unwrap();
+            let answer = self.command(&["cluster", "query", "SELECT 1"]).output().unwrap();
             answer.status.success().then_some(())
         });
         node
@@ -67,9 +80,15 @@ impl Site {
     fn post(&self, reference: &str, amount: i32) -> u16 {
         let body = json!({"reference": reference, "account": "ada", "amount": amount}).to_string();
         let head = "POST /postings HTTP/1.0\r\ncontent-type: application/json\r\ncontent-length:";
-        let mut stream = eventually("the port", || TcpStream::connect(self.http).ok());
-        write!(stream, "{head} {}\r\n\r\n{body}", body.len()).unwrap();
+        let stream = self.request(&format!("{head} {}\r\n\r\n{body}", body.len()));
         read_to_string(stream).unwrap().split(' ').nth(1).unwrap().parse().unwrap()
+    }
+
+    fn request(&self, text: &str) -> TcpStream {
+        let mut stream = eventually("the port", || TcpStream::connect(self.http).ok());
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.write_all(text.as_bytes()).unwrap();
+        stream
     }
 }
 
@@ -156,7 +175,7 @@ fn sql_is_read_from_files_and_standard_input_as_people_save_it() {
     let wide = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
 
     for bytes in [script.into(), script.replace('\n', "\r").into_bytes(), marked.into(), wide] {
-        std::fs::write::<_, Vec<u8>>(&file, bytes).unwrap();
+        fs::write::<_, Vec<u8>>(&file, bytes).unwrap();
         let effect = site.lines(&["execute", "--file", "fix.sql", "--timeout", "10min"]);
         assert_eq!(effect, [json!({"changed": 1, "rows": []})]);
 
@@ -165,11 +184,11 @@ fn sql_is_read_from_files_and_standard_input_as_people_save_it() {
         assert!(output.status.success(), "{}", shown(&output));
     }
 
-    std::fs::write(&file, "DELETE FROM postings \0 WHERE amount = 0").unwrap();
+    fs::write(&file, "DELETE FROM postings \0 WHERE amount = 0").unwrap();
     site.fails(&["execute", "--file", "fix.sql"], 1, "NUL");
     site.fails(&["execute"], 2, "required");
     site.fails(&["execute", "SELECT 1", "--file", "fix.sql"], 2, "cannot be used with");
-    std::fs::write(&file, "SELECT count(*) n FROM postings WHERE account = 'zoë';\r\n").unwrap();
+    fs::write(&file, "SELECT count(*) n FROM postings WHERE account = 'zoë';\r\n").unwrap();
     assert_eq!(site.lines(&["query", "--file", "fix.sql"]), [json!({"n": 8})]);
 }
 
@@ -297,29 +316,78 @@ fn a_start_with_wrong_settings_ends_with_their_exit_code() {
 }
 
 #[test]
-fn a_restore_gets_past_a_statement_that_is_far_too_slow() {
+fn a_statement_that_is_far_too_slow_never_enters_the_log() {
     let site = Site::new();
     let mut node = site.start();
-    site.ends(&["execute", "INSERT INTO postings VALUES ('1', 'ada', 5)"], 0);
-
     let joins = ", d".repeat(15);
     let slow = format!("WITH d AS (VALUES (0), (1), (2), (3), (4)) SELECT count(*) FROM d{joins}");
-    let mut execute = site.command(&["cluster", "execute", &slow]);
+
+    let mut execute = site.command(&["cluster", "execute", &slow, "--timeout", "1h"]);
     let waiting = execute.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let mut seen = None;
-    eventually("the node stays behind its log", || {
-        let status = site.command(&["cluster", "status", "--json"]).output().unwrap().stdout;
-        let node = serde_json::from_slice::<Value>(&status).ok()?["members"][0].clone();
-        let applied = node["applied"].as_u64().filter(|_| node["behind"] != 0)?;
-        (seen.replace(applied) == Some(applied)).then_some(())
+    eventually("it has its turn", || {
+        let metrics = read_to_string(site.request("GET /metrics HTTP/1.0\r\n\r\n")).unwrap();
+        metrics.contains("raft_turns_total{cause=\"join\"} 1").then_some(())
     });
     node.kill();
     let said = shown(&waiting.wait_with_output().unwrap());
     assert!(said.contains("the outcome is unknown"), "{said}");
 
+    let _restarted = site.start();
+    site.fails(&["execute", &slow, "--timeout", "6s"], 1, "check its joins");
+    assert_eq!(site.post("gift", 5), 200);
+    assert!(site.ends(&["compare"], 0).contains("All members have the same rows"));
+}
+
+#[test]
+#[ignore = "needs faketime: .ci/run tool-tests"]
+fn writes_and_reads_agree_on_the_time_after_a_clock_was_corrected() {
+    let site = Site::new();
+    let clock = site.directory.path().join("clock");
+    fs::write(&clock, "-2h").unwrap();
+    let _node = site.start_with(|serve| {
+        serve.env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1");
+        serve.env("FAKETIME_TIMESTAMP_FILE", &clock).env("FAKETIME_CACHE_DURATION", "1");
+        serve.env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+    });
+
+    let lag = || {
+        let written = site.lines(&["execute", "SELECT unixepoch()"])[0]["rows"][0][0].as_u64();
+        UNIX_EPOCH.elapsed().unwrap().as_secs().abs_diff(written.unwrap())
+    };
+    assert!(lag() > 7000);
+    fs::write(&clock, "+0").unwrap();
+    eventually("a write has the date", || (lag() < 60).then_some(()));
+}
+
+#[test]
+fn the_board_sends_an_event_for_each_notice() {
+    let site = Site { program: "examples/sql_board", ..Site::new() };
+    let mut node = site.start();
+    let mut events = BufReader::new(site.request("GET /events HTTP/1.0\r\n\r\n")).lines();
+    let mut has_event = |name: &str| events.any(|line| line.unwrap().contains(name));
+    assert!(has_event("event: Reread"));
+
+    // The first change may be one of a batch that was under way, and so come as `Reread`.
+    for id in ["1", "2"] {
+        let posting = site.request("POST /notices HTTP/1.0\r\ncontent-length: 5\r\n\r\nLunch");
+        assert!(read_to_string(posting).unwrap().ends_with(id));
+    }
+    assert!(has_event("event: Inserted"));
+    assert!(node.terminate().success());
+}
+
+#[test]
+fn a_restore_gets_past_a_statement() {
+    let site = Site::new();
+    let mut node = site.start();
+    let careless = "DELETE FROM postings";
+    site.ends(&["execute", "INSERT INTO postings VALUES ('1', 'ada', 5)"], 0);
+    site.ends(&["execute", careless], 0);
+    node.kill();
+
     site.ends(&["backup", "whole.backup"], 0);
     let last = site.lines(&["log", "--backup", "whole.backup", "--proposed"]).pop().unwrap();
-    assert_eq!(last["command"], json!([{"sql": slow}]));
+    assert_eq!(last["command"], json!([{"sql": careless}]));
 
     let other = Site::new();
     let before = other.directory.path().join("before.backup");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use telegraph_test_support::{PATIENCE, wait_until};
 
 use super::operator::Attempt::Whole;
-use super::program::Build;
+use super::program::{Build, is_on_sqlite};
 use super::service::{Disks, Service};
 use crate::nemesis::faults;
 use crate::nemesis::target::{NODES, Target as _};
@@ -20,16 +20,22 @@ pub(crate) fn run(seed: u64, pause: Duration) {
     service.await_writes(75);
     replace(&mut service, first, Build::Release, crash);
 
-    for build in [Build::Present, Build::Release, Build::Present] {
-        roll(&mut service, build);
-    }
+    // On SQLite, the first write after the last node's upgrade ends the way back.
+    let mut hosts = service.shuffled();
+    hosts.truncate(NODES.len() - usize::from(is_on_sqlite()));
+    roll(&mut service, &hosts, Build::Present);
+    hosts.reverse();
+    roll(&mut service, &hosts, Build::Release);
+
+    let hosts = service.shuffled();
+    roll(&mut service, &hosts, Build::Present);
     with_retry(&mut service, |service| _ = faults::kill(service, &NODES));
     service.finish();
 }
 
-/// Gives all nodes another build.
-fn roll(service: &mut Service, build: Build) {
-    for (turn, host) in service.shuffled().into_iter().enumerate() {
+/// Gives these nodes another build.
+fn roll(service: &mut Service, hosts: &[u8], build: Build) {
+    for (turn, &host) in hosts.iter().enumerate() {
         replace(service, host, build, if turn % 2 == 0 { Service::stop } else { crash });
         // All others still have the other build, so the snapshot comes from that one.
         if turn == 0 {
