@@ -102,10 +102,6 @@ impl Watchdog {
     /// Prepares [`needed_bytes`](Watchdog::needed_bytes). Call it before the first write.
     pub(crate) fn measure_from(&self, db: &Connection) -> Result<()> {
         let mut state = lock(&self.0);
-        // What is in the cache afterwards counts as changed.
-        if state.room.store_bytes < 16 * raw::cache_bytes(db) {
-            db.execute_batch("PRAGMA shrink_memory")?;
-        }
         raw::take_written_pages(db);
         state.database_bytes = disks::database_bytes(db)?;
         state.measure();
@@ -138,6 +134,13 @@ impl Watchdog {
     pub(crate) fn needed_bytes(&self, db: &Connection) -> Result<u64> {
         let grown = disks::database_bytes(db)?;
         let page_bytes = disks::page_bytes(db)?;
+
+        // All pages in the cache count as changed, so the others leave it if that could matter.
+        let room_bytes = lock(&self.0).room.store_bytes;
+        if room_bytes < 16 * raw::cache_bytes(db) {
+            db.execute_batch("PRAGMA shrink_memory")?;
+        }
+
         let mut state = lock(&self.0);
         state.measure();
         state.written_pages += raw::take_written_pages(db);

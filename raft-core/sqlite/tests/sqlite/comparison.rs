@@ -88,6 +88,29 @@ async fn a_migration_that_stores_another_value_is_found_when_it_has_run() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_migration_that_copies_the_order_of_a_rebuilt_schema_is_found() {
+    const FIRST: &str = "CREATE TABLE payments (payee); CREATE INDEX by_payee ON payments (payee);
+        CREATE TABLE objects (name)";
+    const COPY: &str = "INSERT INTO objects SELECT name FROM sqlite_master
+        WHERE name IN ('by_payee', 'objects')";
+    let mut team = Team::of(Service::new("bank", &[FIRST])).await;
+    team.members[2].execute(PAY, ()).await.unwrap();
+    ask(&team.members[2], "SELECT 1").await;
+    team.members[2].node().take_snapshot().await.unwrap();
+
+    for nth in (0..3).rev() {
+        team.stop(nth).await;
+        if nth == 2 {
+            for ending in ["", "-wal", "-shm"] {
+                let _ = fs::remove_file(team.site.path(&format!("2.db{ending}")));
+            }
+        }
+        team.start(nth, Service::new("bank", &[FIRST, COPY])).await;
+    }
+    assert!(only_last_is_fenced(&team).await.contains("objects"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_flipped_bit_is_found_after_a_start() {
     let team = tamper(flip_bit).await;
     assert!(only_last_is_fenced(&team).await.contains("payees"));

@@ -180,7 +180,7 @@ fn sql_is_read_from_files_and_standard_input_as_people_save_it() {
         assert_eq!(effect, [json!({"changed": 1, "rows": []})]);
 
         let mut piped = site.command(&["cluster", "execute", "-"]);
-        let output = piped.stdin(std::fs::File::open(&file).unwrap()).output().unwrap();
+        let output = piped.stdin(fs::File::open(&file).unwrap()).output().unwrap();
         assert!(output.status.success(), "{}", shown(&output));
     }
 
@@ -280,7 +280,7 @@ fn a_database_that_is_newer_than_a_restored_backup_is_kept_and_can_be_imported()
     assert!(shown(&export).contains("may lack writes"), "{}", shown(&export));
 
     let restore = |words: &[&str]| {
-        std::fs::remove_dir_all(site.directory.path().join("node")).unwrap();
+        fs::remove_dir_all(site.directory.path().join("node")).unwrap();
         let output = site.command(&["cluster", "restore", "--dev"]).args(words).output().unwrap();
         assert!(output.status.success(), "{}", shown(&output));
         String::from_utf8(output.stderr).unwrap()
