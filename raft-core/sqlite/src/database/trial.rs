@@ -434,7 +434,8 @@ impl Attempt<'_> {
             ),
         };
 
-        let share = if let Overrun::Disk(times) = overrun { 0.5 / times } else { 0.5 };
+        // The room varies, and later parts may lie on more pages.
+        let share = if let Overrun::Disk(times) = overrun { 0.25 / times } else { 0.25 };
         let rows = (self.trial.guards.watch().tally.rows as f64 * share) as u64;
         let last = self.write.steps.runs().last().map(|run| self.write.steps.text(run));
         let parts = last.and_then(|text| deletion_in_parts(db, text, rows.max(1)));

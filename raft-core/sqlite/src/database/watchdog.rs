@@ -20,6 +20,9 @@ pub(crate) const STEPS_BETWEEN_LOOKS: i32 = 16;
 /// Time between two looks at the disks and the memory. Little is written in it.
 const MEASURE_PAUSE: Duration = Duration::from_micros(500);
 
+/// Size of the changed pages that SQLite keeps in its cache by default, before it writes any.
+const CACHE_BYTES: u64 = 2 << 20;
+
 /// What one write may take.
 #[derive(Clone)]
 pub(crate) struct Budget {
@@ -153,7 +156,7 @@ impl Watchdog {
         let needed =
             state.peak_bytes + written.saturating_sub(appended) + raw::cache_bytes(db) + growth;
 
-        state.check_disk(needed);
+        state.check_disk(needed, 0);
         Ok(needed)
     }
 }
@@ -190,7 +193,7 @@ impl State {
         let Some((before, now)) = before.spaces.zip(spaces) else { return };
         let lost = before.store.free_bytes.saturating_sub(now.store.free_bytes);
         self.peak_bytes = self.peak_bytes.max(lost);
-        self.check_disk(lost);
+        self.check_disk(lost, CACHE_BYTES);
 
         let lost = before.temporary.free_bytes.saturating_sub(now.temporary.free_bytes);
         if lost > usable(self.room.temporary_bytes) {
@@ -198,10 +201,12 @@ impl State {
         }
     }
 
-    fn check_disk(&mut self, needed: u64) {
+    /// `unwritten` is what the rows so far may need beyond that.
+    fn check_disk(&mut self, needed: u64, unwritten: u64) {
         let room = usable(self.room.store_bytes);
         if needed > room {
-            self.overrun.get_or_insert(Overrun::Disk(needed as f64 / room.max(1) as f64));
+            let times = (needed + unwritten) as f64 / room.max(1) as f64;
+            self.overrun.get_or_insert(Overrun::Disk(times));
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft_core::testing::Random;
 use raft_core_sqlite::{Database, Error, Service};
-use telegraph_test_support::{PATIENCE, Process, clean_command, wrapped};
+use telegraph_test_support::{PATIENCE, Process, clean_command, wait_until, wrapped};
 
 use crate::disk::mount;
 use crate::fleet;
@@ -29,6 +29,11 @@ const SITE: Service = Service::new(
        INSERT INTO users SELECT i, printf('user %0200d', i) FROM n"],
 );
 
+/// Free space below which a disk is low.
+const MARK_BYTES: u64 = 8 << 20;
+
+const VISIT: &str = "INSERT INTO visits DEFAULT VALUES";
+
 /// Adds 900 kB.
 const GROW: &str = "INSERT INTO events (text) SELECT zeroblob(1000) FROM users LIMIT 900";
 
@@ -43,7 +48,7 @@ const CARELESS: [&str; 16] = [
     "INSERT INTO search SELECT a.name || b.name FROM users a, users b",
     "INSERT INTO events (text) SELECT text FROM events",
     "INSERT INTO a VALUES (1)",
-    "WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT i + 1 FROM n)
+    "WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT i + 1 FROM n) \
      INSERT INTO visits SELECT i FROM n",
     "UPDATE events SET text = zeroblob(3000)",
     "DELETE FROM events WHERE id % 2",
@@ -72,12 +77,17 @@ fn the_advised_deletion_gets_a_cluster_out_of_its_low_disks() {
     }
     let mut site =
         Site::start("careless::the_advised_deletion_gets_a_cluster_out_of_its_low_disks", 64);
-    while !site.send(0, GROW).contains("low disk") {}
+
+    // A node looks at its disk once a second, and writes could take all of so small a mark in that.
+    wait_until("the disks are low", PATIENCE, || {
+        while site.free_bytes() > MARK_BYTES && site.send(0, GROW) == "900" {}
+        site.send(0, VISIT).contains("low disk")
+    });
 
     let refusal = site.send(1, "DELETE FROM events WHERE id % 7");
     let (_, parts) = refusal.split_once("changes no row: ").unwrap_or_else(|| panic!("{refusal}"));
-    telegraph_test_support::wait_until("all is deleted", PATIENCE, || site.send(1, parts) == "0");
-    telegraph_test_support::wait_until("writes go on", PATIENCE, || site.send(2, GROW) == "900");
+    wait_until("all is deleted", PATIENCE, || site.send(1, parts) == "0");
+    wait_until("writes go on", PATIENCE, || site.send(2, GROW) == "900");
 }
 
 fn run_seeds(test: &str, usual_count: u64) {
@@ -95,8 +105,7 @@ fn run_seeds(test: &str, usual_count: u64) {
                 site.send(random.below(3) as usize, GROW);
             }
             let statement = CARELESS[random.below(CARELESS.len() as u64) as usize];
-            let answer = site.send(random.below(3) as usize, statement);
-            println!("  {statement:.70}: {answer:.150}");
+            site.send(random.below(3) as usize, statement);
         }
         for nth in 0..3 {
             assert_eq!(site.send(nth, "check"), "well");
@@ -126,11 +135,21 @@ impl Site {
         Site { members: members.collect(), root }
     }
 
+    fn free_bytes(&self) -> u64 {
+        let mut df = clean_command("df");
+        df.args(["--block-size=1", "--output=avail"]).arg(self.root.path().join("0"));
+        let shown = String::from_utf8(df.output().unwrap().stdout).unwrap();
+        shown.split_whitespace().last().unwrap().parse().unwrap()
+    }
+
     /// Returns the number of changed rows, or the error.
     fn send(&mut self, nth: usize, line: &str) -> String {
         self.members[nth].send(line).unwrap();
         let last = self.members[nth].lines_until("answer ").pop().unwrap();
         self.members.iter_mut().for_each(Process::assert_running);
+        if line != GROW {
+            println!("  {line:.70}: {last:.300}");
+        }
         last["answer ".len()..].to_owned()
     }
 }
@@ -148,7 +167,7 @@ impl Drop for Site {
 #[tokio::main(worker_threads = 2)]
 async fn be_a_member() {
     let service = SITE.configure(|config| {
-        config.low_disk_bytes = 8 << 20;
+        config.low_disk_bytes = MARK_BYTES;
         config.low_disk_percent = 50;
     });
     let db = fleet::join(service).await.with_timeout(PATIENCE);
@@ -191,6 +210,6 @@ async fn visit(db: Database) {
     pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         pace.tick().await;
-        let _ = db.execute("INSERT INTO visits DEFAULT VALUES", ()).await;
+        let _ = db.execute(VISIT, ()).await;
     }
 }

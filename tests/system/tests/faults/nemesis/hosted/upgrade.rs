@@ -21,7 +21,7 @@ pub(crate) fn run(seed: u64, pause: Duration) {
     replace(&mut service, first, Build::Release, crash);
 
     // On SQLite, the first write after the last node's upgrade ends the way back.
-    let mut hosts = service.shuffled();
+    let mut hosts = service.shuffled().to_vec();
     hosts.truncate(NODES.len() - usize::from(is_on_sqlite()));
     roll(&mut service, &hosts, Build::Present);
     hosts.reverse();
