@@ -144,6 +144,21 @@ impl Disks {
 }
 
 impl Spaces {
+    /// Returns the spaces as they were at least when this room was reported.
+    pub(crate) fn before_use_of(self, room: Room) -> Spaces {
+        let with = |space: DiskSpace, spare: u64| {
+            if spare == 0 {
+                return space;
+            }
+            let reported = spare.saturating_add(space.mark_bytes / 4).min(space.total_bytes);
+            DiskSpace { free_bytes: space.free_bytes.max(reported), ..space }
+        };
+        Spaces {
+            store: with(self.store, room.store_bytes),
+            temporary: with(self.temporary, room.temporary_bytes),
+        }
+    }
+
     /// Two measurements of one disk differ by no more than can be written between them.
     pub(crate) fn are_one_disk(&self) -> bool {
         self.store.total_bytes == self.temporary.total_bytes

@@ -13,8 +13,9 @@ use crate::error::failure;
 /// Size of the largest value.
 pub(crate) const BYTES_MAX: u64 = 256 << 20;
 
-/// Size of the largest value that an ordinary write may handle, even in passing.
-pub(crate) const ORDINARY_VALUE_BYTES: u64 = 8 << 20;
+/// Size of the largest value that an ordinary write may handle, even in passing. SQLite may copy
+/// several to a temporary file before any limit sees them.
+pub(crate) const ORDINARY_VALUE_BYTES: u64 = 2 << 20;
 
 /// What a command may change, including cascades and triggers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

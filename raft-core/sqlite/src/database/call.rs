@@ -19,8 +19,10 @@ use crate::error::Error;
 use crate::limits::Limit;
 use crate::machine::Input;
 
-/// Pause before a write is tried again that has found too little room for now.
-const ROOM_PAUSE: Duration = Duration::from_millis(20);
+/// Pauses after which a write is tried again that has found too little room for now. They must end,
+/// because some turn is always pending while small writes take turns too.
+const ROOM_PAUSES: [Duration; 3] =
+    [Duration::from_millis(50), Duration::from_millis(250), Duration::from_secs(1)];
 
 pub(crate) struct Call<'a> {
     pub(crate) runner: &'a Arc<Runner>,
@@ -125,6 +127,7 @@ impl Call<'_> {
         let mut order = Order { work, cause, losses: 0, key: None, term, patience };
         let mut is_repeated = false;
         let mut is_current = false;
+        let mut room_pauses = ROOM_PAUSES.into_iter();
 
         let failure = loop {
             order.key = self.key;
@@ -144,7 +147,11 @@ impl Call<'_> {
                         break failure;
                     }
                 }
-                Attempted::Again => sleep(ROOM_PAUSE).await,
+                Attempted::Again => {}
+                Attempted::Crowded(error) => match room_pauses.next() {
+                    Some(pause) if pause < patience.left() / 4 => sleep(pause).await,
+                    _ => break Some(error),
+                },
                 Attempted::Stopped { stop, migrations } => match stop {
                     Stop::NeedsTurn(cause) => order.cause = Some(cause),
                     Stop::NeedsMigration(error) => {

@@ -197,7 +197,8 @@ impl Round<'_> {
             Some(Stop::Rejected(error)) => {
                 Attempted::Unwritten(seen, (!has_own_error).then_some(error))
             }
-            Some(Stop::WithoutRoom(_)) if may_grow || !seen.is_committed => Attempted::Again,
+            Some(Stop::WithoutRoom(_)) if !seen.is_committed => Attempted::Again,
+            Some(Stop::WithoutRoom(error)) if may_grow => Attempted::Crowded(error),
             Some(stop) => Attempted::Stopped { stop, migrations: trial.migrations },
         })
     }

@@ -55,8 +55,10 @@ pub(crate) enum Attempted {
         stop: Stop,
         migrations: u32,
     },
-    /// It has to be the first of its trial, or to wait until the voters have caught up.
+    /// It has to be the first of its trial.
     Again,
+    /// It does not fit, but it may once the voters have applied earlier turns.
+    Crowded(Error),
 }
 
 /// The state on which a write has run.

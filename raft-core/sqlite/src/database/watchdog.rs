@@ -180,8 +180,9 @@ impl State {
         let spaces = self.disks.spaces();
         let heap_bytes = raw::heap_bytes();
         let disks = &self.disks;
+        // By the first look, a trial without a turn may have taken some of the reported room.
         let before = *self.before.get_or_insert_with(|| Before {
-            spaces,
+            spaces: spaces.map(|now| now.before_use_of(self.room)),
             wal_bytes: disks.wal_bytes(),
             heap_bytes,
         });
