@@ -12,6 +12,7 @@ use crate::authorizer::{self, Author};
 use crate::bindings::parameter;
 use crate::error::{Rejected, failure};
 use crate::inspection::{self, CLOCKS, Traits};
+use crate::limits::Limit;
 use crate::schema::{self, WRITE_GUARD};
 use crate::syntax::{self, Statement};
 use crate::tally::{self, Tally, Watched};
@@ -98,7 +99,12 @@ impl Watch {
                 verdict => return verdict,
             },
         };
-        self.broken.get_or_insert(Rejected::Forbidden);
+
+        // No plan shows a recursion in a trigger that a foreign key fires, so it exceeds the limit.
+        let needs_turn = matches!(asked.action, AuthAction::Recursive)
+            && self.terms.limit == Some(Limit::ORDINARY);
+        let too_big = Rejected::Sqlite(ffi::SQLITE_TOOBIG);
+        self.broken.get_or_insert(if needs_turn { too_big } else { Rejected::Forbidden });
         self.denied.get_or_insert(subject);
         Authorization::Deny
     }

@@ -188,3 +188,15 @@ async fn a_leader_that_is_far_slower_than_its_followers_hands_over() {
     };
     tokio::time::timeout(PATIENCE, join_all([(); 4].map(load))).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_recursive_trigger_that_a_foreign_key_fires_takes_a_turn() {
+    const TREE: &str = "CREATE TABLE parents (id INTEGER PRIMARY KEY); CREATE TABLE log (n);
+        CREATE TABLE children (parent UNIQUE REFERENCES parents ON UPDATE SET NULL);
+        CREATE TRIGGER walk AFTER UPDATE ON children BEGIN INSERT INTO log SELECT * FROM
+            (WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT 2 FROM n) SELECT i FROM n); END;
+        INSERT INTO parents VALUES (1); INSERT INTO children VALUES (1)";
+    let db = Service::new("tree", &[TREE]).temporary().await.unwrap();
+    db.execute("UPDATE parents SET id = 2 WHERE id = 1", ()).await.unwrap();
+    assert_eq!(ask(&db, "SELECT n FROM log").await, "1,2");
+}

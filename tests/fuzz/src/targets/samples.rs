@@ -77,13 +77,11 @@ pub(crate) fn command(sequence: u64) -> proto::Command {
     };
     let payload = Bytes::from_static(b"\x00\x01k\x01v");
     proto::Command {
-        serving_since_unix_ms: 0,
         version: 1,
         time_unix_ms: 1000,
         session: Some(session),
         payload,
-        decodable: None,
-        engine_entry: None,
+        ..Default::default()
     }
 }
 
