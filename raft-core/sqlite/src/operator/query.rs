@@ -57,11 +57,13 @@ pub(super) fn run(
 
     prepare(&db, text).and_then(lines).map_err(|error| match error.sqlite_error_code() {
         Some(ErrorCode::AuthorizationForStatementDenied) => failure(ffi::SQLITE_MISUSE, NO_QUERY),
-        Some(ErrorCode::OperationInterrupted) => {
-            failure(ffi::SQLITE_INTERRUPT, "the query has not ended in time; raise --timeout")
-        }
+        Some(ErrorCode::OperationInterrupted) => too_late(),
         _ => error,
     })
+}
+
+pub(super) fn too_late() -> rusqlite::Error {
+    failure(ffi::SQLITE_INTERRUPT, "the query has not ended in time; raise --timeout")
 }
 
 fn authorize(asked: AuthContext<'_>) -> Authorization {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use raft_core::error::ReadError;
 use raft_core_ops::internal::embedded::inspection::{RunSql, SqlFailure};
 use raft_core_ops::internal::embedded::sql::RunSqlRequest;
 use rusqlite::ffi;
@@ -59,7 +60,14 @@ async fn read(db: &Database, file: File, text: String, timeout: Duration) -> Res
     let presence = Arc::new(());
     let caller = Arc::downgrade(&presence);
     let must_end = move || caller.strong_count() == 0 || began.elapsed() > timeout;
-    db.read(move |_| query::run(&file, &text, must_end)).await
+
+    // The handle has the same timeout as the query, and either may notice its end first.
+    match db.read(move |_| query::run(&file, &text, must_end)).await {
+        Err(Error::Read(ReadError::Timeout)) if began.elapsed() >= timeout => {
+            Err(query::too_late().into())
+        }
+        outcome => outcome,
+    }
 }
 
 /// Returns a line for each statement.
