@@ -6,7 +6,8 @@
 //!    and puts it in its inbox (`presence/inbox.rs`).
 //! 2. Every `presence_interval`, the worker (`presence/worker.rs`) empties the inbox. A follower
 //!    forwards the renewals to the leader in one batch (`presence/forward.rs`). The leader's
-//!    `Renew` service puts them in its own inbox.
+//!    `Renew` service puts them in its own inbox. While that fails, the follower refuses
+//!    heartbeats, so that their senders turn to another manager.
 //! 3. The leader renews the leases (`presence/leases.rs`). An offline user who sent a renewal comes
 //!    online. An online user whose lease ran out goes offline. Only these changes are proposed,
 //!    up to 512 in a command and fenced to the leader's term (`presence/leader.rs`).

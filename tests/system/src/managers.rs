@@ -243,6 +243,22 @@ impl Managers {
         Client(settings)
     }
 
+    /// Starts the program of a person, which then does nothing but stay online.
+    pub fn keep_online(&self, name: &str) -> Process {
+        let line = [self.client(name).0, vec!["run".into()]].concat();
+        let mut process = Process::new("telegraph", line, self.path(&format!("{name}.log")).into());
+        process.start();
+        process
+    }
+
+    /// Returns `true` if a manager that has a leader knows a person to be online.
+    pub fn shows_online(&self, number: u8, name: &str) -> bool {
+        let show = ["account", "show", name, "--json", "--data-dir", &self.data(number)];
+        let account: Value =
+            serde_json::from_slice(&run("telegraph-manager", &show).stdout).unwrap_or_default();
+        account["state"] == "online"
+    }
+
     /// Registers a person. Returns whether that was acknowledged.
     pub fn register(&self, name: &str) -> bool {
         self.client(name).try_to_run(&["register", name]).status.success()

@@ -103,6 +103,20 @@ impl Network {
         run("ip link set cable up");
     }
 
+    /// Keeps a host from reaching some others. Clients still reach all of them.
+    pub fn separate(&self, host: u8, others: &[u8]) {
+        for other in others {
+            run(&format!("ip -n host-{host} route add blackhole {}", address(*other)));
+        }
+    }
+
+    /// Undoes [`Network::separate`].
+    pub fn join(&self, host: u8, others: &[u8]) {
+        for other in others {
+            run(&format!("ip -n host-{host} route delete blackhole {}", address(*other)));
+        }
+    }
+
     /// Unplugs the host to which the names of single hosts lead first.
     pub fn unplug_dead(&self) {
         run(&format!("ip -n host-{DEAD} link set eth0 down"));

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use telegraph_service::testing::{PATIENCE, wait_until};
 use telegraph_system_tests::managers::{Addressing, Assignment, Managers};
 use telegraph_system_tests::network::isolated;
 
@@ -28,6 +29,9 @@ impl Drop for StopAtEnd<'_> {
 
 /// Maximum time until managers that were all restarted have a leader.
 const RESTART: Duration = Duration::from_secs(10);
+
+/// Time for which a silent client stays online by default.
+const LEASE: Duration = Duration::from_secs(15);
 
 #[test]
 #[ignore = "takes minutes, and a network of its own"]
@@ -113,6 +117,39 @@ fn a_cut_network_stops_only_the_minority_and_heals() {
         managers.network.heal();
         assert_eq!(managers.cluster_at(&FIVE), cluster);
         managers.await_same_state(&FIVE);
+    }
+}
+
+#[test]
+#[ignore = "takes minutes, and a network of its own"]
+fn an_idle_client_leaves_a_manager_that_is_cut_off_and_stays_online() {
+    if !isolated("an_idle_client_leaves_a_manager_that_is_cut_off_and_stays_online") {
+        return;
+    }
+    let mut managers = Managers::new();
+    managers.size = 3;
+    let places = &FIVE[..3];
+    places.iter().for_each(|(number, host)| managers.start(*number, *host));
+    managers.cluster_at(places);
+
+    // Clients begin at the first host. Its manager is first a follower, and then the leader.
+    for (leader, name) in [("manager-2", "alice"), ("manager-1", "bob")] {
+        managers.command(2, &["transfer", leader]);
+        assert!(managers.register(name));
+        let _client = managers.keep_online(name);
+        wait_until("the client to be online", PATIENCE, || managers.shows_online(2, name));
+
+        managers.network.separate(1, &[2, 3]);
+        managers.await_unready(1);
+        managers.await_leader(2);
+        // A new leader grants one lease, so only the second shows that heartbeats arrive.
+        let end = Instant::now() + 2 * LEASE;
+        while Instant::now() < end {
+            assert!(managers.shows_online(2, name), "{name} has gone offline");
+        }
+
+        managers.network.join(1, &[2, 3]);
+        managers.cluster_at(places);
     }
 }
 

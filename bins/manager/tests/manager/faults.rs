@@ -19,7 +19,7 @@ use crate::user::TestUser;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_leader_people_are_found_and_changes_are_refused_as_not_done() {
-    let environment = TestEnvironment::new(3, LONG);
+    let environment = TestEnvironment::new(3, Duration::from_secs(30));
     let mut all = Vec::new();
     for id in environment.ids() {
         let mut config = environment.config(id);
@@ -48,8 +48,10 @@ async fn without_a_leader_people_are_found_and_changes_are_refused_as_not_done()
 
     let token = Some(token.as_str());
     assert_eq!(last.send_request("GET", "/users/alice", token, None).await.status, 200);
-    let beat = last.send_request("POST", "/heartbeat", token, Some(alice.heartbeat_body())).await;
-    assert_eq!(beat.status, 200, "{beat:?}");
+    let beat =
+        async || last.send_request("POST", "/heartbeat", token, Some(alice.heartbeat_body())).await;
+    until("heartbeats are refused", async || beat().await.status == 503).await;
+    assert_eq!(beat().await.kind(), "no-leader");
     let before = last.manager.reader().digest().unwrap();
     // Sent together, because each one waits for a leader until its deadline.
     let moved = alice.reconnect_body(9, &alice.address_statement("127.0.0.1:9"));

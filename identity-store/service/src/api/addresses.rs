@@ -47,7 +47,8 @@ impl Api {
             self.recheck(user).await?;
         }
         done?;
-        self.presence.renew(user.owner.account_id);
+        // The address is announced, and the next heartbeat reports a renewal that fails.
+        let _ = self.presence.renew(user.owner.account_id);
         Ok(())
     }
 

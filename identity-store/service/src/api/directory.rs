@@ -40,8 +40,7 @@ impl Api {
     pub(crate) async fn leave(&self, user: &AuthenticatedUser) -> Result<(), ApiError> {
         // The presence version must reflect the caller's earlier requests.
         let (_, account) = self.recheck(user).await?;
-        self.presence.leave(account.account_id, account.presence_version);
-        Ok(())
+        Ok(self.presence.leave(account.account_id, account.presence_version)?)
     }
 
     /// Renews the caller's lease. Returns those accounts of `watch` that exist.
@@ -54,7 +53,7 @@ impl Api {
         if user.owner.username != *username {
             return Err(ApiError::Forbidden("you can only send your own heartbeat"));
         }
-        self.presence.renew(user.owner.account_id);
+        self.presence.renew(user.owner.account_id)?;
         let found = watch.iter().filter_map(|name| self.reader.account_by_name(name).transpose());
         Ok(found.collect::<Result<_, _>>()?)
     }

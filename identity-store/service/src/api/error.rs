@@ -10,6 +10,7 @@ use telegraph_proto::statement::StatementError;
 
 use crate::api::passwords::{HashError, PasswordError};
 use crate::api::token::RandomnessError;
+use crate::presence::handle::Undeliverable;
 
 /// Error of an action.
 #[derive(Debug, thiserror::Error)]
@@ -153,6 +154,15 @@ impl From<ReadError> for ApiError {
     fn from(_: ReadError) -> Self {
         // A read has no effects, so a failed one has no unknown outcome.
         Self::NoLeader
+    }
+}
+
+impl From<Undeliverable> for ApiError {
+    fn from(why: Undeliverable) -> Self {
+        match why {
+            Undeliverable::CutOff => Self::NoLeader,
+            Undeliverable::InboxFull => Self::Overloaded,
+        }
     }
 }
 

@@ -89,11 +89,12 @@ impl Api {
             expires_unix_ms,
             account: self.look_up_id(&account_id)?,
         };
-        match is_reachable {
+        // The session is open in any case, and the next heartbeat reports a renewal that fails.
+        let _ = match is_reachable {
             true => self.presence.renew(account_id),
             // A login alone does not mean that the user can be reached.
             false => self.presence.leave(account_id, session.account.presence_version),
-        }
+        };
         Ok(session)
     }
 

@@ -150,7 +150,8 @@ const ROUTES: &[Route] = &[
         path: "/heartbeat",
         access: Session,
         summary: "Renews the presence lease, and returns the presence of the watched users. \
-             Extends a session that is past half of its lifetime.",
+             Extends a session that is past half of its lifetime. A manager that has reached no \
+             leader for a fifth of a lease refuses it: ask another one.",
         request: Some(&schema::HEARTBEAT),
         query: &[],
         reply: "Heartbeat",

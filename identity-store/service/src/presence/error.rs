@@ -63,7 +63,7 @@ impl FailureReporter {
             tracing::warn!(
                 target: LOG, %error,
                 "failed to update presence; online status may be stale until a retry succeeds. If \
-                 this lasts, run `telegraph-manager doctor`"
+                 this lasts, run `doctor`"
             );
         }
         tracing::debug!(target: LOG, %error, "a presence update failed; will retry");

@@ -1,6 +1,6 @@
 //! Entry point of a manager for renewals and logouts.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use raft_core::Node;
@@ -28,6 +28,21 @@ pub(super) struct Shared {
     /// Set once the node runs. The service that receives other managers' renewals is registered
     /// before.
     node: OnceLock<Node>,
+    /// Time since which the worker has tried in vain to reach a leader.
+    cut_off_since: Mutex<Option<Instant>>,
+}
+
+/// Reason why a renewal may never reach a leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Undeliverable {
+    CutOff,
+    InboxFull,
+}
+
+impl Shared {
+    pub(super) fn cut_off_since(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.cut_off_since.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// Result of a batch of renewals from another manager.
@@ -43,8 +58,14 @@ pub(crate) enum BatchOutcome {
 
 impl PresenceHandle {
     pub(crate) fn new(lease: Duration, metrics: Arc<Metrics>) -> Self {
-        let (inbox, node) = (Inbox::default(), OnceLock::new());
-        Self { shared: Arc::new(Shared { inbox, lease, metrics, node }) }
+        let shared = Shared {
+            inbox: Inbox::default(),
+            lease,
+            metrics,
+            node: OnceLock::new(),
+            cut_off_since: Mutex::default(),
+        };
+        Self { shared: Arc::new(shared) }
     }
 
     /// Sets this manager's node. Called once, when the node runs.
@@ -63,22 +84,20 @@ impl PresenceHandle {
         self.shared.lease
     }
 
-    /// Records a client's renewal, received just now.
-    pub(crate) fn renew(&self, account: AccountId) {
-        self.put(std::iter::once((
-            account,
-            PresenceUpdate { received_at: Instant::now(), ended_presence_version: None },
-        )));
+    /// Records a client's renewal, received just now. After a failure, the client should renew at
+    /// another manager.
+    pub(crate) fn renew(&self, account: AccountId) -> Result<(), Undeliverable> {
+        self.accept(account, None)
     }
 
     /// Records that a user has left. The account goes offline at once, without waiting for the end
     /// of its lease. Has no effect if its presence version has changed since.
-    pub(crate) fn leave(&self, account: AccountId, presence_version: u64) {
-        let ended_presence_version = Some(presence_version);
-        self.put(std::iter::once((
-            account,
-            PresenceUpdate { received_at: Instant::now(), ended_presence_version },
-        )));
+    pub(crate) fn leave(
+        &self,
+        account: AccountId,
+        presence_version: u64,
+    ) -> Result<(), Undeliverable> {
+        self.accept(account, Some(presence_version))
     }
 
     /// Accepts updates that another manager received, each with its age. For a logout, it also
@@ -110,10 +129,32 @@ impl PresenceHandle {
         self.shared.node.get().is_some_and(|node| node.internal().knows(node_id, incarnation))
     }
 
-    fn put(&self, updates: impl IntoIterator<Item = (AccountId, PresenceUpdate)>) {
+    fn accept(
+        &self,
+        account: AccountId,
+        ended_presence_version: Option<u64>,
+    ) -> Result<(), Undeliverable> {
+        // The update is kept in any case, because the leader may be back before its client.
+        let update = PresenceUpdate { received_at: Instant::now(), ended_presence_version };
+        if self.put([(account, update)]) > 0 {
+            return Err(Undeliverable::InboxFull);
+        }
+
+        // An election takes less than this, and must not send all clients to the other managers.
+        // The client's lease outlasts this time and two of its intervals.
+        let grace = self.shared.lease / 5;
+        match *self.shared.cut_off_since() {
+            Some(since) if since.elapsed() > grace => Err(Undeliverable::CutOff),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the number of updates that did not fit.
+    fn put(&self, updates: impl IntoIterator<Item = (AccountId, PresenceUpdate)>) -> usize {
         let mut received = 0;
         let dropped = self.shared.inbox.put(updates.into_iter().inspect(|_| received += 1));
         self.shared.metrics.renewals.add("received", received as u64);
         self.shared.metrics.renewals.add("dropped", dropped as u64);
+        dropped
     }
 }

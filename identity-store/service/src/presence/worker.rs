@@ -66,12 +66,19 @@ impl PresenceWorker {
             if status.role != Role::Leader {
                 self.report(None);
             }
+
+            // A round counts as failed from its beginning, because a call across a cut hangs.
+            self.presence.shared.cut_off_since().get_or_insert_with(Instant::now);
             // A follower reads nothing else of the view, and would look healthy without it.
-            reporter.record(match (self.reader.counts(), status.role) {
+            let outcome = match (self.reader.counts(), status.role) {
                 (Err(error), _) => Err(error.into()),
                 (_, Role::Leader | Role::Stopped) => Ok(()),
                 _ => self.forward_updates(status.leader).await,
-            })?;
+            };
+            if outcome.is_ok() && self.node.internal().reaches_leader() {
+                *self.presence.shared.cut_off_since() = None;
+            }
+            reporter.record(outcome)?;
         }
     }
 
