@@ -14,7 +14,7 @@ use crate::model::session::Session;
 use crate::tables::digest::digest;
 use crate::tables::key_values::KeyValues as _;
 use crate::tables::keys::{self, Range};
-use crate::tables::lookup::{Counts, Lookup, account_id};
+use crate::tables::lookup::{Counts, Lookup, account_id, decode_expiry};
 use crate::view::View;
 use crate::view::session_cache::SessionOwner;
 
@@ -167,6 +167,22 @@ impl IdentityReader {
     pub fn has_invitation(&self, code_hash: &[u8; 32]) -> Result<bool, StoreError> {
         let now_unix_ms = self.log_time_unix_ms();
         self.view.read(|tree| Lookup(tree).has_invitation(code_hash, now_unix_ms))
+    }
+
+    /// Returns the hash and the expiry of each open invitation, in the order of the hashes.
+    pub fn invitations(&self) -> Result<Vec<([u8; 32], u64)>, StoreError> {
+        let now_unix_ms = self.log_time_unix_ms();
+        let stored = self.view.read(|tree| tree.range(&Range::of(keys::INVITATION), usize::MAX))?;
+
+        let mut open = Vec::new();
+        for (key, expiry) in stored {
+            let hash = key.last_chunk().ok_or(StoreError::Damaged("an invitation has no hash"))?;
+            let expires_unix_ms = decode_expiry(&expiry)?;
+            if now_unix_ms < expires_unix_ms {
+                open.push((*hash, expires_unix_ms));
+            }
+        }
+        Ok(open)
     }
 
     /// Returns the key that marks the tokens of this cluster; `None` before it is set.

@@ -21,12 +21,13 @@ use clap_complete::Shell;
 use raft_core::error::{StartError, StopReason};
 use raft_core_ops::internal::commands::certs::CertsCommand;
 use raft_core_ops::internal::commands::target::Target;
+use raft_core_ops::internal::doctor::Report;
 use raft_core_ops::internal::exit::{self, MUST_NOT_START, UNREACHABLE, WRONG_SETTINGS};
 use raft_core_ops::internal::{commands, sources};
 use telegraph_service::ManagerError;
 use telegraph_service::internal::operator::particulars::{MANAGER, load};
 use telegraph_service::internal::probe::ProbeError;
-use telegraph_service::internal::{LOST_DATA, troubleshooting};
+use telegraph_service::internal::{advice_on_lost_data, troubleshooting};
 
 use crate::print;
 use crate::settings::PREFIX;
@@ -107,9 +108,8 @@ enum Command {
     Doctor {
         #[command(flatten)]
         target: Box<DestinationArgs>,
-        /// Print one JSON object per check.
-        #[arg(long)]
-        json: bool,
+        #[command(flatten)]
+        report: Report,
     },
     /// List, add, promote, replace and remove managers.
     #[command(subcommand)]
@@ -160,7 +160,7 @@ pub(crate) async fn run() -> anyhow::Result<ExitCode> {
         Command::Certs(command) => certs::run(command),
         Command::Health(args) => status::health(&args, given).await,
         Command::Status(args) => status::status(&args, given).await,
-        Command::Doctor { target, json } => doctor::run(&target.settings, json).await,
+        Command::Doctor { target, report } => doctor::run(&target.settings, report).await,
         Command::Member(command) => member::run(command).await,
         Command::Roster(command) => Box::pin(roster::run(command)).await,
         Command::Upgrade(command) => roster::upgrade(command).await,
@@ -197,13 +197,13 @@ pub(crate) fn report(error: &anyhow::Error) -> ExitCode {
 fn advice(error: &anyhow::Error) -> Option<&'static str> {
     if let Some(reason) = error.downcast_ref::<StopReason>() {
         return match reason {
-            StopReason::Removed => Some(troubleshooting::REMOVED),
-            _ => reason.is_final().then_some(LOST_DATA),
+            StopReason::Removed => Some(troubleshooting::advice_on_removal()),
+            _ => reason.is_final().then(advice_on_lost_data),
         };
     }
     let error = error.downcast_ref::<ManagerError>()?;
     let lost = matches!(error, ManagerError::Start(StartError::Damaged(_))) || error.is_final();
-    lost.then_some(LOST_DATA)
+    lost.then(advice_on_lost_data)
 }
 
 fn exit_code(error: &anyhow::Error) -> u8 {

@@ -3,6 +3,7 @@
 pub(crate) mod client_addresses;
 pub(crate) mod program;
 pub mod relays;
+mod swarm;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;

@@ -1,7 +1,7 @@
 //! What `telegraph-manager` and this project's tests use. It may change in any release.
 
 pub use crate::clock::unix_ms;
-pub use crate::config::program::LOST_DATA;
+pub use crate::config::program::advice_on_lost_data;
 pub use crate::edge::probe;
 pub use crate::edge::problem::ProblemKind;
 pub use crate::edge::route::{Access, Route};

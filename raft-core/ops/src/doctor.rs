@@ -10,10 +10,11 @@ mod system;
 use std::net::SocketAddr;
 use std::process::ExitCode;
 
+use clap::Args;
 use raft_core::Config;
 use serde_json::json;
 
-use crate::cli::output::result;
+use crate::cli::output::{line, result};
 use crate::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 use crate::doctor::running::State;
 use crate::program::Program;
@@ -44,17 +45,40 @@ pub async fn examine(
     findings.into_iter().map(|(check, finding)| (check.to_owned(), finding)).collect()
 }
 
-/// Prints the findings, and returns a failure if one is wrong.
-pub fn report(findings: &[(String, Finding)], as_json: bool) -> ExitCode {
-    for (check, finding) in findings {
-        let (state, detail) = match finding {
-            Fine(detail) => ("ok", detail),
-            Doubtful(detail) => ("look", detail),
-            Wrong(detail) => ("WRONG", detail),
-        };
-        let json = json!({ "check": check, "state": state, "detail": detail });
-        result(as_json, &json, &format!("{state:5}  {check:11}  {detail}"));
+/// The flags that say how the findings are printed.
+#[derive(Clone, Copy, Debug, Args)]
+#[group(skip)]
+pub struct Report {
+    /// Print one JSON object per check.
+    #[arg(long)]
+    json: bool,
+    /// Also print the checks that are fine.
+    #[arg(id = "action:all", long = "all")]
+    all: bool,
+}
+
+impl Report {
+    /// Prints the findings, and returns a failure if one is wrong.
+    pub fn print(self, findings: &[(String, Finding)]) -> ExitCode {
+        let mut omitted = 0;
+        for (check, finding) in findings {
+            let (state, detail) = match finding {
+                Fine(_) if !self.all && !self.json => {
+                    omitted += 1;
+                    continue;
+                }
+                Fine(detail) => ("ok", detail),
+                Doubtful(detail) => ("look", detail),
+                Wrong(detail) => ("WRONG", detail),
+            };
+            let json = json!({ "check": check, "state": state, "detail": detail });
+            result(self.json, &json, &format!("{state:5}  {check:11}  {detail}"));
+        }
+        if omitted > 0 {
+            line(&format!("ok     {omitted} of {} checks; --all shows them", findings.len()));
+        }
+
+        let is_wrong = findings.iter().any(|(_, finding)| matches!(finding, Wrong(_)));
+        if is_wrong { ExitCode::FAILURE } else { ExitCode::SUCCESS }
     }
-    let is_wrong = findings.iter().any(|(_, finding)| matches!(finding, Wrong(_)));
-    if is_wrong { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }

@@ -38,6 +38,7 @@ use crate::admin::status::{self, Describe};
 use crate::admin::{departure, observations, socket};
 use crate::backup::recipients_file;
 use crate::backup::scheduler::{BackupPlan, WATCH};
+use crate::backup::store::directory::HOLDS_BACKUPS;
 use crate::certs::tls::TlsError;
 use crate::exit::Replaced;
 use crate::http::listener::Listener;
@@ -244,6 +245,10 @@ impl Life {
     pub fn describe(&self) -> ManagerStatus {
         let mut observations = observations::of(&self.node, self.program);
         observations.extend(self.backups.observations(&self.node));
+        if self.node.waiting_for().is_some_and(|why| why.contains(HOLDS_BACKUPS)) {
+            let detail = "none forms until a backup is restored".into();
+            observations.push(Check { name: "new-cluster".into(), is_met: false, detail });
+        }
 
         let stop_requested = self.stop_requested.load(Ordering::Relaxed);
         ManagerStatus {

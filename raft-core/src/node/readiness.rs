@@ -85,7 +85,6 @@ fn applied(node: &Node, status: &Status, standing: Standing, has_leader: bool) -
         0 => "nothing yet".into(),
         _ => format!("up to {}, {behind} behind", status.applied),
     };
-    // `deploy/rollout.sh` looks for these words.
     if lags && !is_fenced && status.leader.is_some() {
         detail += ", catching up";
     } else if standing.hangs {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{
     Account, ChangeAccountRequest, DescribeAccountRequest, Invitation, InviteRequest,
-    ListAccountsRequest,
+    ListAccountsRequest, ListInvitationsRequest, OpenInvitation,
 };
 use telegraph_proto::invitation::{Fields, PREFIX};
 use telegraph_proto::text::printable;
@@ -60,9 +60,11 @@ pub(crate) enum AccountCommand {
         #[command(flatten)]
         socket: Target,
     },
+    /// List the open invitations. The audit log has the reason for each id.
+    Invitations(Target),
     /// Make an unused invitation invalid.
     RevokeInvitation {
-        /// The code or the link that `account invite` printed.
+        /// Its id, or the code or the link that `account invite` printed.
         code: String,
         #[command(flatten)]
         socket: Target,
@@ -104,6 +106,7 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
             );
             print::result(socket.json, &json!({ "code": code, "link": link }), text);
         }
+        AccountCommand::Invitations(socket) => list_invitations(&socket).await?,
         AccountCommand::RevokeInvitation { code, socket } => {
             let mut manager = connect(&socket.data_dir()).await?;
             let linked = code.trim().strip_prefix(PREFIX).map(str::to_ascii_uppercase);
@@ -141,7 +144,8 @@ async fn list(socket: &Target) -> anyhow::Result<()> {
         let page = manager.list_accounts(ListAccountsRequest { after }).await;
         let page = page.map_err(refusal)?.into_inner();
         if is_first && !socket.json {
-            print::line(&row("USERNAME", "STATE", "CREATED", "LAST SEEN"));
+            // A new key makes a new account under the same name, and the first date is not kept.
+            print::line(&row("USERNAME", "STATE", "KEY SINCE", "LAST SEEN"));
         }
         for it in &page.accounts {
             let text = row(
@@ -159,6 +163,20 @@ async fn list(socket: &Target) -> anyhow::Result<()> {
     }
 }
 
+async fn list_invitations(socket: &Target) -> anyhow::Result<()> {
+    let mut manager = connect(&socket.data_dir()).await?;
+    let open = manager.list_invitations(ListInvitationsRequest {}).await.map_err(refusal)?;
+
+    if !socket.json {
+        print::line(&format!("{:16}  EXPIRES", "ID"));
+    }
+    for OpenInvitation { id, expires } in open.into_inner().invitations {
+        let text = format!("{id}  {}", local(&expires));
+        print::result(socket.json, &json!({ "id": id, "expires": expires }), &text);
+    }
+    Ok(())
+}
+
 async fn show(account: String, socket: &Target) -> anyhow::Result<()> {
     let mut manager = connect(&socket.data_dir()).await?;
     let account = manager.describe_account(DescribeAccountRequest { account }).await;
@@ -167,7 +185,7 @@ async fn show(account: String, socket: &Target) -> anyhow::Result<()> {
         format!("username   {}", account.username),
         format!("id         {}", account.account_id),
         format!("state      {}", state(&account)),
-        format!("created    {}", local(&account.created)),
+        format!("key since  {}", local(&account.created)),
         format!("last seen  {}", local(last_seen(&account).unwrap_or("never"))),
     ];
     let mut sessions = Vec::new();

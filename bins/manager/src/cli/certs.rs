@@ -14,6 +14,9 @@ use telegraph_service::internal::operator::roster::signer::check_rotation;
 use crate::print;
 use crate::settings::relays::KEY_FILE;
 
+/// Name that leads to all managers in the network of a stack.
+const ALIAS: &str = "identity-manager";
+
 #[derive(Debug, Args)]
 pub(crate) struct RelayKeyArgs {
     /// File for the key that only a cluster with relays needs, if it is not `relay.key` in that
@@ -22,14 +25,18 @@ pub(crate) struct RelayKeyArgs {
     relay_key: Option<PathBuf>,
 }
 
-pub(crate) fn run(command: CertsCommand<RelayKeyArgs>) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(mut command: CertsCommand<RelayKeyArgs>) -> anyhow::Result<ExitCode> {
     // Shows what a replaced file cannot keep.
     let log = tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false);
     let log = log.with_writer(std::io::stderr).log_internal_errors(false);
     let _log = tracing::subscriber::set_default(log.finish());
 
-    if let CertsCommand::Rotate(directory) = &command {
-        check_rotation(&files_in(directory))?;
+    match &mut command {
+        CertsCommand::Init { args: InitArgs { issue, .. }, .. } | CertsCommand::Renew(issue) => {
+            issue.host.push(ALIAS.into());
+        }
+        CertsCommand::Rotate(directory) => check_rotation(&files_in(directory))?,
+        CertsCommand::Fingerprint { .. } => {}
     }
     command.run(&MANAGER, add_relay_key)?;
     Ok(ExitCode::SUCCESS)

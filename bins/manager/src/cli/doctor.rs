@@ -1,18 +1,18 @@
-//! `doctor`: prints what is fine, doubtful and wrong around a manager.
+//! `doctor`: prints what is doubtful and wrong around a manager.
 
 use std::process::ExitCode;
 
-use raft_core_ops::internal::doctor::report;
+use raft_core_ops::internal::doctor::Report;
 use telegraph_service::internal::operator::doctor::{examine, relays};
 
 use crate::settings::Settings;
 
-pub(crate) async fn run(settings: &Settings, as_json: bool) -> anyhow::Result<ExitCode> {
+pub(crate) async fn run(settings: &Settings, report: Report) -> anyhow::Result<ExitCode> {
     let config = settings.configure()?;
     let named = settings.read_relays()?;
     let mut findings = examine(&config).await;
     if let Some(named) = named {
         findings.extend(relays::examine(&named).await);
     }
-    Ok(report(&findings, as_json))
+    Ok(report.print(&findings))
 }

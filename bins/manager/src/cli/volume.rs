@@ -66,7 +66,7 @@ pub(crate) enum VolumeCommand {
         file: PathBuf,
     },
     /// Warn, and ask at a terminal, if a backup is of another history than those near it. If the
-    /// archived log may go beyond it, print its position, and any restore that reaches further.
+    /// archived log may go beyond it, print the refusal of its restore.
     Compare {
         #[command(flatten)]
         backup: CompareArgs,

@@ -147,6 +147,7 @@ fn admin_messages(method: &str, good: &RenewRequest) -> Vec<(&'static str, Vec<u
         | "/telegraph.admin.v1.AdminService/DescribeAccount"
         | "/telegraph.admin.v1.AdminService/ChangeAccount"
         | "/telegraph.admin.v1.AdminService/Invite"
+        | "/telegraph.admin.v1.AdminService/ListInvitations"
         | "/telegraph.admin.v1.AdminService/RevokeInvitation"
         | "/telegraph.admin.v1.AdminService/SetLogFilter"
         | "/telegraph.admin.v1.AdminService/Compact"

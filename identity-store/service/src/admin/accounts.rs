@@ -8,12 +8,13 @@ use raft_core_ops::internal::life::service::{Accounts, Answer, Served, refused};
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{
     self, AccountPage, ChangeAccountRequest, CompactReply, CompactRequest, DescribeAccountRequest,
-    Done, Invitation, InviteRequest, ListAccountsRequest, ManagerStatus,
+    Done, Invitation, InviteRequest, ListAccountsRequest, ManagerStatus, OpenInvitation,
+    OpenInvitations,
 };
 use tonic::{Request, Response, Status};
 
 use crate::admin::observations;
-use crate::api::administration::invitation_hash;
+use crate::api::administration::{invitation_hash, invitation_id};
 use crate::api::error::ApiError;
 use crate::api::{Api, token};
 use crate::clock::rfc3339;
@@ -76,7 +77,8 @@ impl Accounts for Administration {
     async fn invite(&self, request: Request<InviteRequest>) -> Answer<Invitation> {
         let (api, wanted) = (&self.edge.api, request.get_ref());
         let code = hex::encode(token::random::<16>().map_err(refused)?);
-        let act = self.life().act(&request, "account invite", &invitation_name(&code));
+        let id = invitation_id(&invitation_hash(&code));
+        let act = self.life().act(&request, "account invite", &id);
         let inviting = async {
             api.invite(&code, wanted.lifetime_ms).await.map_err(status)?;
             Ok(Invitation { link: api.link(&code).map_err(status)?, code })
@@ -84,16 +86,20 @@ impl Accounts for Administration {
         act.because(&wanted.reason).run(inviting).await
     }
 
+    async fn invitations(&self) -> Answer<OpenInvitations> {
+        let open = self.edge.api.invitations().await.map_err(status)?;
+        let invitations = open.iter().map(|(hash, expires_unix_ms)| OpenInvitation {
+            id: invitation_id(hash),
+            expires: rfc3339(*expires_unix_ms),
+        });
+        Ok(Response::new(OpenInvitations { invitations: invitations.collect() }))
+    }
+
     async fn revoke_invitation(&self, request: Request<Invitation>) -> Answer<Done> {
-        let code = &request.get_ref().code;
-        let revoking = async {
-            self.edge.api.revoke_invitation(code).await.map_err(status)?;
-            Ok(Done {})
-        };
-        self.life()
-            .act(&request, "account revoke-invitation", &invitation_name(code))
-            .run(revoking)
-            .await
+        let api = &self.edge.api;
+        let hash = api.find_invitation(&request.get_ref().code).await.map_err(status)?;
+        let act = self.life().act(&request, "account revoke-invitation", &invitation_id(&hash));
+        act.run(async { api.revoke_invitation(hash).await.map(|()| Done {}).map_err(status) }).await
     }
 
     async fn compact(&self, request: Request<CompactRequest>) -> Answer<CompactReply> {
@@ -103,11 +109,6 @@ impl Accounts for Administration {
         };
         self.life().act(&request, "compact", "").run(compacting).await
     }
-}
-
-/// Returns the name of an invitation in the audit log, which does not reveal its code.
-fn invitation_name(code: &str) -> String {
-    hex::encode(&invitation_hash(code)[..8])
 }
 
 async fn change(api: &Api, name_or_id: &str, action: Action) -> Result<Done, Status> {

@@ -8,13 +8,9 @@ use crate::api::Api;
 use crate::api::roster::RosterHealth;
 use crate::clock::{is_future, rfc3339, unix_ms};
 use crate::config::RegistrationPolicy;
+use crate::config::program::PROGRAM;
 use crate::edge::state::Edge;
 
-const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is, or in Swarm \
-                     `renew_roster` (docs/server/roster.md)";
-const FORCE: &str = "when all managers vote, compare their keys and run `telegraph-manager roster \
-                     renew --force` where ca.key is, or in Swarm `renew_roster --force` \
-                     (docs/server/roster.md)";
 const UNFINISHED: &str = "the leader is adding the accounts to the key log, so keys are neither \
                           confirmed nor changed yet";
 const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.head is damaged: \
@@ -56,6 +52,10 @@ fn registration(api: &Api) -> Option<Check> {
 
 fn trust(api: &Api, roster: &RosterHealth) -> Option<Check> {
     let log = api.reader.key_log(0, 0).ok()?.unwrap_or_default();
+    let renew = |flag: &str| {
+        let command = PROGRAM.invocation();
+        format!("run `{command} roster renew{flag}` where ca.key is (docs/server/roster.md)")
+    };
     let (name, detail) = match &roster.outdated {
         _ if api.notary.standing().has_diverged => ("key-log", DIVERGED.into()),
         // The rest is the same at all managers.
@@ -64,11 +64,15 @@ fn trust(api: &Api, roster: &RosterHealth) -> Option<Check> {
         _ if roster.size == 0 => (
             "roster",
             format!(
-                "there is none, so clients cannot detect a manager that lies about keys: {RENEW}"
+                "there is none, so clients cannot detect a manager that lies about keys: {}",
+                renew("")
             ),
         ),
-        Some(why) if roster.predates_restore => ("roster", format!("{why}: {FORCE}")),
-        Some(why) => ("roster", format!("{why}: {RENEW}")),
+        Some(why) if roster.predates_restore => (
+            "roster",
+            format!("{why}: when all managers vote, compare their keys and {}", renew(" --force")),
+        ),
+        Some(why) => ("roster", format!("{why}: {}", renew(""))),
         None if log.size > MAX_ENTRIES / 2 => (
             "key-log",
             format!("it has {} entries, and clients can read at most {MAX_ENTRIES}", log.size),

@@ -56,9 +56,24 @@ impl Api {
         self.administer(AdminAction::Invite { code_hash, lifetime_ms }).await
     }
 
+    /// Returns the hash and the expiry of each open invitation, in the order in which they expire.
+    pub(crate) async fn invitations(&self) -> Result<Vec<([u8; 32], u64)>, ApiError> {
+        self.barrier().await?;
+        let mut open = self.reader.invitations()?;
+        open.sort_by_key(|(_, expires_unix_ms)| *expires_unix_ms);
+        Ok(open)
+    }
+
+    /// Returns the hash of the invitation that has this id or code.
+    pub(crate) async fn find_invitation(&self, id_or_code: &str) -> Result<[u8; 32], ApiError> {
+        let id = id_or_code.trim().to_ascii_lowercase();
+        let mut open = self.invitations().await?.into_iter().map(|(hash, _)| hash);
+        Ok(open.find(|it| invitation_id(it) == id).unwrap_or_else(|| invitation_hash(id_or_code)))
+    }
+
     /// Revokes an open invitation.
-    pub(crate) async fn revoke_invitation(&self, code: &str) -> Result<(), ApiError> {
-        match self.administer(AdminAction::RevokeInvitation(invitation_hash(code))).await {
+    pub(crate) async fn revoke_invitation(&self, hash: [u8; 32]) -> Result<(), ApiError> {
+        match self.administer(AdminAction::RevokeInvitation(hash)).await {
             Err(ApiError::InvitationNeeded) => Err(ApiError::NotFound(
                 "no such invitation is open: it is mistyped, used, revoked or expired",
             )),
@@ -71,4 +86,9 @@ impl Api {
 pub(crate) fn invitation_hash(code: &str) -> [u8; 32] {
     let found = raft_core_base::input::hex_code(code);
     Sha256::digest(found.unwrap_or_else(|| code.trim().to_ascii_lowercase())).into()
+}
+
+/// Returns the name of an invitation for operators, which does not reveal its code.
+pub(crate) fn invitation_id(hash: &[u8; 32]) -> String {
+    hex::encode(&hash[..8])
 }

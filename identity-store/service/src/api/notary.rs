@@ -104,8 +104,7 @@ impl Notary {
             Ok((before, now)) if now.has_diverged && !before.has_diverged => {
                 tracing::error!(
                     target: LOG,
-                    "the key log contradicts what this manager signed earlier; run \
-                     `telegraph-manager doctor`"
+                    "the key log contradicts what this manager signed earlier; run `doctor`"
                 );
             }
             Ok(_) => {}

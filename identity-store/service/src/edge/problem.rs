@@ -228,8 +228,7 @@ impl From<ApiError> for Failure {
             ApiError::Internal(source) => {
                 tracing::error!(
                     target: LOG, error = source.as_ref(),
-                    "a request failed with an internal error; if this repeats, run \
-                     `telegraph-manager doctor`"
+                    "a request failed with an internal error; if this repeats, run `doctor`"
                 );
                 ProblemKind::Internal
             }

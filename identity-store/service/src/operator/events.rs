@@ -37,7 +37,7 @@ pub async fn watch_events(node: &Node, listed: &[u64], on_failure: fn()) -> Infa
                 }
             }
             Ok(Event::CertificateEnds { .. }) => {
-                tracing::warn!(target: LOG, "{}", troubleshooting::RENEW_CERTIFICATE)
+                tracing::warn!(target: LOG, "{}", troubleshooting::advice_on_certificate())
             }
             Ok(Event::Stopping { failure: Some(_) }) => on_failure(),
             Err(RecvError::Closed) => std::future::pending().await,

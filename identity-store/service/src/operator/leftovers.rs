@@ -45,13 +45,22 @@ pub async fn describe(data_dir: &Path) -> Result<Option<String>> {
 }
 
 /// Returns `VERDICT MANAGER REASON` for each directory of a machine that would not join the cluster
-/// which serves on the other machines.
+/// which serves on the other machines, or on this one if no other has data.
 #[must_use]
 pub fn judge(lines: &str, machine_id: &str) -> Vec<String> {
     let (own, others): (Vec<&str>, Vec<&str>) =
         lines.lines().partition(|line| line.split(' ').next() == Some(machine_id));
-    let all = others.into_iter().filter_map(Survivor::parse);
-    let serving = Vec::from_iter(all.filter(|it| it.state == SERVING));
+    let all = others.iter().copied().filter_map(Survivor::parse);
+    let mut serving = Vec::from_iter(all.filter(|it| it.state == SERVING));
+
+    // On a single host, the other managers are the witnesses, unless they are of two clusters.
+    if others.is_empty() {
+        let all = own.iter().copied().filter_map(Survivor::parse);
+        serving.extend(all.filter(|it| it.state == SERVING));
+        if serving.iter().any(|it| it.cluster != serving[0].cluster) {
+            serving.clear();
+        }
+    }
 
     let mut findings = Vec::new();
     for line in own {
@@ -142,6 +151,15 @@ mod tests {
             assert_eq!(verdict(own, RECOVERED), expected, "{own}");
         }
         assert!(judge(RECOVERED, "1").is_empty());
+    }
+
+    #[test]
+    fn the_managers_of_a_single_host_witness_a_removal_unless_they_are_of_two_clusters() {
+        let lines = "1 a m-1 members=m-1 serving T5-I9 c1\n1 a m-2 stopped T5-I7 c1";
+        assert_eq!(judge(lines, "1"), ["abandoned m-2 was removed from the cluster"]);
+
+        let findings = judge(&format!("{lines}\n1 a m-3 members=m-3 serving T9-I9 c2"), "1");
+        assert!(findings.iter().all(|it| it.starts_with("unknown")), "{findings:?}");
     }
 
     #[test]

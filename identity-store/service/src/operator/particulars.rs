@@ -27,8 +27,8 @@ pub const MANAGER: Particulars = Particulars {
         0.1.1.",
     after_new_voters: Some("`roster renew`, so that clients count the present voters"),
     after_restore: Some(
-        "When all vote, compare their keys and run `roster renew --force` (in Swarm `renew_roster \
-         --force`; on one server, repeat the set-up).",
+        "When all vote, compare their keys and run `roster renew --force`. On one server, repeat \
+         the set-up instead.",
     ),
     after_new_authority: "If they have a roster, then run `roster renew`. Clients learn the new CA \
         within minutes of being online, which may take weeks for all of them; those that miss it \

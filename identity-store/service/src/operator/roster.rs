@@ -46,7 +46,7 @@ pub async fn draft(data_dir: &Path, limit: Duration) -> Result<Draft> {
     ensure!(
         all.all(|it| !it.signing_key.is_empty()) && !asks_for(&cluster, "upgrade"),
         "no roster is made while the leader adds the accounts to the key log: try again once \
-         `telegraph-manager upgrade finish` has returned"
+         `upgrade finish` has returned"
     );
     let own = own_status(&cluster)
         .context("this manager is not a member yet: try again once it has joined")?;
@@ -57,7 +57,7 @@ pub async fn draft(data_dir: &Path, limit: Duration) -> Result<Draft> {
 /// Returns the roster in force.
 pub async fn current(data_dir: &Path, limit: Duration) -> Result<Roster> {
     let encoded = ask(data_dir, limit).await?.current;
-    ensure!(!encoded.is_empty(), "there is no roster: run `telegraph-manager roster renew`");
+    ensure!(!encoded.is_empty(), "there is no roster: run `roster renew`");
     Ok(Roster::verify(&encoded)?)
 }
 

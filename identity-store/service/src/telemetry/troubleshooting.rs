@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use raft_core::membership::{BlockReason, JoinRejection};
+use raft_core_ops::internal::program::Task;
 
-/// Advice for a manager that was removed from the cluster.
-pub const REMOVED: &str = "\
+use crate::config::program::PROGRAM;
+
+const REMOVED: &str = "\
     An operator has removed this manager. To let it join again, start it with an empty data \
     directory; if it uses --member, first add it under a new node id with `telegraph-manager \
     member add`";
@@ -43,11 +45,22 @@ pub(crate) fn advice_on_member_list(
     if given == in_force { OTHER_ADDRESSES } else { OTHER_MEMBERS }
 }
 
-/// Advice when the managers' certificate is about to expire or has expired.
-pub(crate) const RENEW_CERTIFICATE: &str = "\
-     `telegraph-manager certs renew` issues a new certificate \
-     where the CA's key is; copy it and its key over the old ones of each manager, which \
-     reloads them without a restart";
+/// Returns advice for a manager that was removed from the cluster.
+#[must_use]
+pub fn advice_on_removal() -> &'static str {
+    PROGRAM.steps(Task::DropData, REMOVED)
+}
+
+/// Returns advice for a certificate that is about to expire or has expired.
+pub(crate) fn advice_on_certificate() -> String {
+    let by_hand = "Copy it and its key over the old ones of each manager, which reloads them \
+                   without a restart";
+    format!(
+        "`{} certs renew` issues a new certificate where the CA's key is. {}",
+        PROGRAM.invocation(),
+        PROGRAM.steps(Task::InstallCertificates, by_hand)
+    )
+}
 
 /// Returns advice for a manager that cannot join or form a cluster, if an empty data directory
 /// helps.

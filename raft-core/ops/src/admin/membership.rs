@@ -310,7 +310,7 @@ async fn transfer(node: &Node, program: Program, to: NodeId) -> Result<Member, S
         return Err(Status::failed_precondition(format!(
             "the chosen member could not take over in time, and {instead} leads now. The \
              chosen member's disk or machine may be slow: see `{} doctor` there",
-            program.command
+            program.invocation()
         )));
     }
     let found = members.get(leader).map(|record| member_of(&record.member, true));

@@ -8,7 +8,7 @@ use raft_core::metric::{StorageHealth, StoredVersions};
 use telegraph_proto::admin::Check;
 
 use crate::clock::{rfc3339, unix_ms};
-use crate::program::Program;
+use crate::program::{Program, Task};
 
 /// Name of the observation that a node is fenced.
 pub(crate) const FENCE: &str = "fence";
@@ -42,12 +42,14 @@ pub fn of(node: &Node, program: Program) -> Vec<Check> {
 
 /// Describes the hold of a restored cluster, if there is one. It fails `/readyz`, but not `health`,
 /// for which operators wait before they start the other nodes.
-pub fn hold(node: &Node, Program { noun, .. }: Program) -> Option<Check> {
+pub fn hold(node: &Node, program: Program) -> Option<Check> {
     let needed = node.awaited_voters()?;
+    let by_hand = "Start the others with empty data directories, and do not restore them. To go \
+                   on with fewer, restart all with a lower --bootstrap-expect";
     let detail = format!(
-        "the restored cluster takes no writes until {needed} {noun}s vote. Start the others with \
-         empty data directories, and do not restore them. To go on with fewer, restart all \
-         with a lower --bootstrap-expect"
+        "the restored cluster takes no writes until {needed} {}s vote. {}",
+        program.noun,
+        program.steps(Task::StartOthers, by_hand)
     );
     Some(Check { name: HOLD.into(), is_met: false, detail })
 }
@@ -82,10 +84,11 @@ fn timers(node: &Node) -> Option<Check> {
     Some(Check { name: "timers".into(), is_met: false, detail })
 }
 
-fn log_time(node: &Node, Program { command, noun, .. }: Program) -> Option<Check> {
+fn log_time(node: &Node, program: Program) -> Option<Check> {
+    let noun = program.noun;
     let time = node.log_time().filter(|it| it.gap_ms.unsigned_abs() > NOTABLE_GAP_MS)?;
     let (side, remedy) = match time.gap_ms > 0 {
-        true => ("behind", format!("run `{command} accept-clock --yes`")),
+        true => ("behind", format!("run `{} accept-clock --yes`", program.invocation())),
         false => (
             "ahead of",
             "lifetimes are right too, and only dates taken from log time are ahead".into(),
@@ -104,10 +107,11 @@ fn log_time(node: &Node, Program { command, noun, .. }: Program) -> Option<Check
     Some(Check { name: "log-time".into(), is_met, detail })
 }
 
-fn certificate(node: &Node, Program { command, .. }: Program) -> Option<Check> {
+fn certificate(node: &Node, program: Program) -> Option<Check> {
     node.internal()
         .certificate_expiry()
         .filter(|until| *until <= Duration::from_millis(unix_ms()))?;
+    let command = program.invocation();
     let detail = format!("it has expired, so new connections fail; run `{command} certs renew`");
     Some(Check { name: "certificate".into(), is_met: false, detail })
 }
@@ -148,18 +152,23 @@ fn versions(node: &Node) -> Option<Check> {
     (!older.is_empty()).then(|| Check { name: "version".into(), is_met: false, detail })
 }
 
-fn fence(node: &Node, Program { command, noun, .. }: Program) -> Option<Check> {
+fn fence(node: &Node, program: Program) -> Option<Check> {
+    let Program { command, noun, .. } = program;
     let reason = node.fence_reason()?;
     let build = node
         .internal()
         .build_id()
         .map_or("the same build".into(), |build| format!("build {build}"));
+    let by_hand = format!(
+        "While the others have a quorum, stop the {noun}, and move its data directory aside, and \
+         its store too if that lies elsewhere. Then start {build} with an empty data directory. \
+         If a rollback is still possible, first end it with `{command} backup FILE --snapshot` at \
+         the leader"
+    );
     let detail = format!(
         "{reason}. Usual causes are a changed `apply` and the order of a HashMap. The majority may \
-         be wrong, so delete nothing. While the others have a quorum, stop the {noun}, and move \
-         its data directory aside, and its store too if that lies elsewhere. Then start {build} \
-         with an empty data directory. If a rollback is still possible, first end it with \
-         `{command} backup FILE --snapshot` at the leader"
+         be wrong, so delete nothing. {}",
+        program.steps(Task::DropData, &by_hand)
     );
     Some(Check { name: FENCE.into(), is_met: false, detail })
 }

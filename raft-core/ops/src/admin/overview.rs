@@ -3,7 +3,7 @@
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member, Quorum};
 
 use crate::admin::membership::name;
-use crate::program::Program;
+use crate::program::{Program, Task};
 
 /// Returns `true` if the cluster serves its clients.
 pub fn is_ready(cluster: &ClusterStatus) -> bool {
@@ -30,11 +30,16 @@ pub(crate) fn without_quorum(program: Program, cluster: &ClusterStatus) -> Optio
     let missing = cluster.members.iter().filter(|it| it.is_voter && it.status.is_none());
     let missing = Vec::from_iter(missing.map(name)).join(", ");
     let Program { command, noun, .. } = program;
-    Some(format!(
-        "Missing voters: {missing}. Bring them back with their data, which loses nothing. If they \
-         are lost for good and no newer cluster has replaced this one, stop all {noun}s and run \
-         `{command} recover` on each survivor: follow \
+    let by_hand = format!(
+        "Stop all {noun}s and run `{command} recover` on each survivor: follow \
          docs/operating/runbook.md#too-few-managers-are-left"
+    );
+    Some(format!(
+        "Missing voters: {missing}. If they are only cut off from this {noun}, they may serve \
+         without it, so ask one of them. Otherwise bring them back with their data, which loses \
+         nothing. Recover only if they are lost for good and no newer cluster has replaced this \
+         one. {}",
+        program.steps(Task::Recover, &by_hand)
     ))
 }
 

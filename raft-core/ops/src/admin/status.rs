@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 use crate::admin::observations::hold;
 use crate::admin::rivals::{Neighbourhood, RIVAL, rivals_of};
 use crate::clock::unix_ms;
-use crate::program::Program;
+use crate::program::{Program, Task};
 
 /// What a node without a cluster answers when a member asks for its status.
 pub(crate) const HAS_NO_CLUSTER: &str =
@@ -95,16 +95,17 @@ pub(crate) async fn describe_with_rivals(
     node: &Node,
     describe: Describe<'_>,
     neighbourhood: &Neighbourhood,
+    program: Program,
 ) -> ClusterStatus {
     let limit = answer_timeout(node);
     let surveying = async { rivals_of(node, &neighbourhood.nearby(limit).await, limit).await };
     let (mut cluster, found) = tokio::join!(describe_all(node, describe), surveying);
+    let by_hand = "Compare `status` on both, decide which to keep, then stop the other and move \
+                   its data directories aside. Follow \
+                   docs/operating/runbook.md#two-clusters-answer";
+    let steps = program.steps(Task::DropRival, by_hand);
     let rivals = Vec::from_iter(found.iter().map(|rival| {
-        let detail = format!(
-            "another {rival}. Two clusters may both take writes: compare `status` on both, decide \
-             which to keep, then stop the other and move its data directories aside. Follow \
-             docs/operating/runbook.md#two-clusters-answer"
-        );
+        let detail = format!("another {rival}. Two clusters may both take writes. {steps}");
         Check { name: RIVAL.into(), is_met: false, detail }
     }));
     let own = cluster.members.iter_mut().find(|it| it.node_id == node.status().node_id);

@@ -9,7 +9,7 @@ use crate::certs::rotation::RotationStep;
 use crate::certs::{Files, fingerprint};
 use crate::cli::output::line;
 use crate::commands::particulars::Particulars;
-use crate::program::Program;
+use crate::program::{Program, Task};
 use crate::settings::CERTS_DIR;
 
 const MOUNTS: &str = "A container that mounts single files sees the new ones after a restart.";
@@ -60,7 +60,7 @@ pub struct IssueArgs {
     pub directory: Directory,
     /// Host names or IP addresses that callers use, besides localhost and the program's name.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
-    host: Vec<String>,
+    pub host: Vec<String>,
 }
 
 #[derive(Debug, Args)]
@@ -131,7 +131,7 @@ fn renew(files: &Files, hosts: &[String]) -> anyhow::Result<()> {
     for file in [&files.cert, &files.key] {
         line(&format!("{}  for {}s, new", file.display(), files.program.noun));
     }
-    line(MOUNTS);
+    line(files.program.steps(Task::InstallCertificates, MOUNTS));
     Ok(())
 }
 
@@ -163,6 +163,6 @@ fn rotate(files: &Files, for_clients: &str) -> anyhow::Result<()> {
              old CA is gone, and another call would begin the next rotation."
         ),
     });
-    line(MOUNTS);
+    line(files.program.steps(Task::InstallCertificates, MOUNTS));
     Ok(())
 }

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::{bail, ensure};
 use clap::Args;
+use raft_core::Position;
 use raft_core::internal::BACKUP_RECIPIENTS;
 use raft_core::offline::identity::identity;
 use raft_core::offline::log::verify_log;
@@ -35,6 +36,9 @@ pub struct RestoreArgs<D: Destination> {
     identity: IdentityFlag,
     #[command(flatten)]
     moment: MomentFlags,
+    /// A script has made this copy, with the state that the operator has chosen.
+    #[arg(id = "action:chosen", long = "chosen", hide = true)]
+    is_chosen: bool,
     #[command(flatten)]
     rivals: RivalGuard,
     #[command(flatten)]
@@ -66,12 +70,19 @@ pub struct RecoverArgs<D: Destination> {
 pub struct CompareArgs {
     /// A backup's file or s3:// URL.
     file: PathBuf,
+    /// The operator's command, up to its backup.
+    #[arg(long, env = "RESTORE_COMMAND", default_value = "restore")]
+    typed: String,
+    /// The backup as the operator has named it [default: FILE]
+    #[arg(long, env = "RESTORE_SOURCE")]
+    named: Option<String>,
     #[command(flatten)]
     confirmation: Confirmation,
 }
 
 impl CompareArgs {
-    /// Warns as `restore` does, and then asks. A backup that it cannot open is judged by its name.
+    /// Warns as `restore` does, and then asks. If a restore would drop archived writes, it prints
+    /// the refusal. A backup that it cannot open is judged by its name.
     pub async fn run(&self, of: &Particulars, node: &Locations) -> anyhow::Result<()> {
         let backup = Backup::read(&self.file, of.content).ok();
         let backup_dir = node.backup_dir.as_deref();
@@ -90,14 +101,11 @@ impl CompareArgs {
             let Some((last, reach)) = Box::pin(log_after(&self.file)).await? else { return Ok(()) };
             (last, Ok(Some(reach)))
         };
-        match beyond {
-            Ok(None) => {}
-            Ok(Some(reach)) => line(&format!("{last} {}", quoted(&reach.arguments(false)))),
-            Err(error) => {
-                warning(&format!("{error:#}."));
-                line(&last.to_string());
-            }
-        }
+
+        let named = self.named.clone().unwrap_or_else(|| self.file.display().to_string());
+        let has_key = self.typed.contains("--identity");
+        let command = |arguments: &[String]| format!("{} {}", self.typed, quoted(arguments));
+        refusal_of_loss(&named, last, beyond, has_key, command).iter().for_each(|it| line(it));
         Ok(())
     }
 }
@@ -127,15 +135,22 @@ impl<D: Destination> RestoreArgs<D> {
 
         let wanted = wanted(config.clone(), *attempt);
         Box::pin(self.rivals.check(of.program, config, &plain.path, &wanted)).await?;
-        if !self.moment.goes_back() {
+        if !self.moment.goes_back() && !self.is_chosen {
             let holding = Holding::of_backup(&backup.origin);
             let is_joined = reached.is_some();
             let beyond = Box::pin(holding.exceeded_at(locations, &self.file, is_joined)).await;
-            self.refuse_loss(&backup, beyond, has_key)?;
+
+            let typed = CommandLine::typed().without("--latest");
+            let command = |arguments: &[String]| typed.replacing(&self.file, arguments);
+            let named = backup.file.display().to_string();
+            let last = backup.summary.last;
+            if let Some(refusal) = refusal_of_loss(&named, last, beyond, has_key, command) {
+                bail!(refusal);
+            }
         }
 
         let restored = restore(&plain.path, &wanted)?;
-        if self.moment.names_moment() {
+        if self.moment.names_moment() || self.is_chosen {
             give_up_later_writes(&wanted.data_dir)?;
         }
         record(of, &wanted.data_dir, "restore", shown);
@@ -146,36 +161,32 @@ impl<D: Destination> RestoreArgs<D> {
         explain(of, &restored, &wanted, &for_others, hold.as_deref());
         Ok(ExitCode::SUCCESS)
     }
+}
 
-    /// Fails unless nothing was found `beyond` a backup.
-    fn refuse_loss(
-        &self,
-        backup: &Backup,
-        beyond: anyhow::Result<Option<Reach>>,
-        has_key: bool,
-    ) -> anyhow::Result<()> {
-        let file = self.file.display();
-        let last = backup.summary.last;
-        let typed = CommandLine::typed().without("--latest");
-        let step_back = [backup.file.display().to_string(), "--until".into(), last.to_string()];
-        let step_back = typed.replacing(&self.file, &step_back);
-
-        match beyond {
-            Ok(None) => Ok(()),
-            Ok(Some(reach)) => bail!(
-                "nothing was restored, because {file} ends at {last}, and {} goes \
-                 on. Run one of these:\n  to keep the writes up to {}\n    {}\n  to go back to \
-                 this backup, without them\n    {step_back}",
-                reach.subject(),
-                reach.last,
-                typed.replacing(&self.file, &reach.arguments(has_key))
-            ),
-            Err(error) => bail!(
-                "nothing was restored, because the archived log may go beyond {file} ({error:#}). \
-                 Correct that, or restore this backup alone:\n    {step_back}"
-            ),
-        }
-    }
+/// Words the refusal of a backup that ends at `last`, unless nothing was found `beyond` it.
+/// `command` returns the operator's command with other arguments in place of the backup.
+fn refusal_of_loss(
+    backup: &str,
+    last: Position,
+    beyond: anyhow::Result<Option<Reach>>,
+    has_key: bool,
+    command: impl Fn(&[String]) -> String,
+) -> Option<String> {
+    let step_back = command(&[backup.into(), "--until".into(), last.to_string()]);
+    Some(match beyond.transpose()? {
+        Ok(reach) => format!(
+            "nothing was restored, because {backup} ends at {last}, and {} goes on. Run one of \
+             these:\n  to keep the writes up to {}\n    {}\n  to go back to this backup, without \
+             them\n    {step_back}",
+            reach.subject(),
+            reach.last,
+            command(&reach.arguments(has_key))
+        ),
+        Err(error) => format!(
+            "nothing was restored, because the archived log may go beyond {backup} ({error:#}). \
+             Correct that, or restore this backup alone:\n    {step_back}"
+        ),
+    })
 }
 
 impl<D: Destination> RecoverArgs<D> {

@@ -42,7 +42,7 @@ pub(super) fn examine(
     findings
 }
 
-fn certificate(Program { command, noun, .. }: Program, node: &Config) -> Finding {
+fn certificate(program: Program, node: &Config) -> Finding {
     let Some(tls) = &node.tls else { return Doubtful("there is none".into()) };
     match certificate_expiry(tls) {
         Err(error) => Wrong(error.to_string()),
@@ -52,8 +52,10 @@ fn certificate(Program { command, noun, .. }: Program, node: &Config) -> Finding
             let left = format!("valid for {days} more days");
             match days {
                 0..RENEW_DAYS => Doubtful(format!(
-                    "{left}. Run `{command} certs renew` where the CA's key is, and copy the new \
-                     certificate and its key to each {noun}"
+                    "{left}. Run `{} certs renew` where the CA's key is, and bring the new \
+                     certificate and its key to each {}",
+                    program.invocation(),
+                    program.noun
                 )),
                 _ => Fine(left),
             }

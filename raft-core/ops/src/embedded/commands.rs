@@ -31,9 +31,8 @@ pub enum CommonCommand<F: ServeFlags> {
     /// Check for common problems: certificate, disk, ports, names, leader, clocks and other
     /// clusters. Takes the node's settings, and works whether the node runs or not.
     Doctor {
-        /// Print one JSON object per check.
-        #[arg(long)]
-        json: bool,
+        #[command(flatten)]
+        report: doctor::Report,
         #[command(flatten)]
         settings: Box<F>,
     },
@@ -77,12 +76,12 @@ impl<F: ServeFlags> CommonCommand<F> {
             }
             Self::Status(args) => return args.run(of).await,
             Self::Health(args) => return args.run(program).await,
-            Self::Doctor { json, settings } => {
+            Self::Doctor { report, settings } => {
                 let node = settings.config(program)?;
                 let state = State::of(program, &node.data_dir).await;
                 let http = settings.http_address()?;
                 let found = doctor::examine(program, &node, http, &state, 0).await;
-                return Ok(doctor::report(&found, json));
+                return Ok(report.print(&found));
             }
             Self::Compare(target) => comparison::run(program, &target).await?,
             Self::Member(command) => return command.run(of).await,

@@ -17,8 +17,9 @@ use telegraph_proto::admin::{
     AcceptClockRequest, Account, AccountPage, BegunBackup, Caller, ChangeAccountRequest,
     ChangeReply, ChangeRequest, ClusterStatus, CompactReply, CompactRequest,
     DescribeAccountRequest, DescribeClusterRequest, DescribeManagerRequest, Done, EndBackupRequest,
-    Invitation, InviteRequest, ListAccountsRequest, LogFilter, ManagerStatus, ReadBackupRequest,
-    ScheduledBackupReply, ScheduledBackupRequest, TakeSnapshotReply, TakeSnapshotRequest,
+    Invitation, InviteRequest, ListAccountsRequest, ListInvitationsRequest, LogFilter,
+    ManagerStatus, OpenInvitations, ReadBackupRequest, ScheduledBackupReply,
+    ScheduledBackupRequest, TakeSnapshotReply, TakeSnapshotRequest,
 };
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
@@ -52,6 +53,7 @@ pub trait Accounts: Sync {
     async fn show(&self, request: Request<DescribeAccountRequest>) -> Answer<Account>;
     async fn change(&self, request: Request<ChangeAccountRequest>) -> Answer<Done>;
     async fn invite(&self, request: Request<InviteRequest>) -> Answer<Invitation>;
+    async fn invitations(&self) -> Answer<OpenInvitations>;
     async fn revoke_invitation(&self, request: Request<Invitation>) -> Answer<Done>;
     async fn compact(&self, request: Request<CompactRequest>) -> Answer<CompactReply>;
 }
@@ -142,8 +144,9 @@ impl<S: Served> AdminService for Admin<S> {
         let served = self.admit_owner()?;
         let life = served.life();
         let own = || served.describe();
-        let cluster =
-            Box::pin(status::describe_with_rivals(&life.node, &own, &life.neighbourhood)).await;
+        let described =
+            status::describe_with_rivals(&life.node, &own, &life.neighbourhood, self.program);
+        let cluster = Box::pin(described).await;
 
         // The others refuse a node that was removed, and would all seem to be away.
         let removed = NotServing::Removed { noun: self.program.noun }.to_string();
@@ -212,6 +215,13 @@ impl<S: Served> AdminService for Admin<S> {
 
     async fn invite(&self, request: Request<InviteRequest>) -> Answer<Invitation> {
         self.admit_owner()?.accounts()?.invite(request).await
+    }
+
+    async fn list_invitations(
+        &self,
+        _: Request<ListInvitationsRequest>,
+    ) -> Answer<OpenInvitations> {
+        self.admit_owner()?.accounts()?.invitations().await
     }
 
     async fn revoke_invitation(&self, request: Request<Invitation>) -> Answer<Done> {

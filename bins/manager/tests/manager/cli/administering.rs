@@ -71,15 +71,19 @@ fn the_log_level_changes_while_the_manager_runs_and_every_act_is_recorded() {
     assert_eq!(run(&["account", "delete", "alice"]).0, 2, "it has to be confirmed");
     assert_eq!(run(&["account", "delete", "alice", "--yes"]).0, 1);
     let (_, code) = run(&["account", "invite"]);
+    run(&["account", "invite", "--valid-for", "1h"]);
     assert_eq!(run(&["account", "revoke-invitation", code.trim()]).0, 0);
+    let open: Value = serde_json::from_str(&run(&["account", "invitations", "--json"]).1).unwrap();
+    assert_eq!(run(&["account", "revoke-invitation", open["id"].as_str().unwrap()]).0, 0);
+    assert_eq!(run(&["account", "invitations"]).1.lines().count(), 1, "only the head is left");
     assert!(run(&["account", "list"]).1.starts_with("USERNAME"));
     assert!(run(&["compact"]).1.starts_with("compacted the account database"));
     run(&["transfer"]);
     let audit = std::fs::read_to_string(data.join("audit.log")).unwrap();
     let acts = audit.lines().step_by(2).map(|line| serde_json::from_str::<Value>(line).unwrap());
     let acts: Vec<_> = acts.map(|line| line["act"].as_str().unwrap().to_owned()).collect();
-    let expected = "log-level, log-level, account delete, account invite, \
-                    account revoke-invitation, compact, transfer";
+    let expected = "log-level, log-level, account delete, account invite, account invite, \
+                    account revoke-invitation, account revoke-invitation, compact, transfer";
     assert_eq!(acts.join(", "), expected);
 
     assert_eq!(development.stop("TERM"), Some(0));

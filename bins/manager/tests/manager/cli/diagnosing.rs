@@ -24,7 +24,9 @@ fn a_forming_cluster_a_removal_and_a_missing_leader_are_each_called_so() {
     fleet.start_from_file(172, hosts);
     fleet.start_from_file(173, hosts);
     fleet.cluster_of(hosts);
-    assert_eq!(fleet.says(171, "doctor", "ok     leader").0, Some(0));
+    assert_eq!(fleet.says(171, "doctor --all", "ok     leader").0, Some(0));
+    let (_, brief) = fleet.says(171, "doctor", "checks; --all shows them");
+    assert_eq!(brief.lines().filter(|it| it.starts_with("ok ")).count(), 1, "{brief}");
     fleet.says(171, "status", "the timing allows 400");
     for host in hosts {
         let log = fs::read_to_string(fleet.log(&name(host))).unwrap();
@@ -36,7 +38,7 @@ fn a_forming_cluster_a_removal_and_a_missing_leader_are_each_called_so() {
     assert_eq!(fleet.says(173, "status", "this manager was removed").0, Some(69));
     fleet.kill(172);
     assert_eq!(fleet.says(171, "doctor", "WRONG  leader").0, Some(1));
-    assert_eq!(fleet.says(172, "doctor", "this manager's own address").0, Some(0));
+    assert_eq!(fleet.says(172, "doctor --all", "this manager's own address").0, Some(0));
 }
 
 #[test]

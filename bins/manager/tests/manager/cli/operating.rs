@@ -269,7 +269,7 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
     // Clients sign for the id that survives a restore.
     assert_eq!(fleet.cluster_of(hosts), cluster);
     assert!(text(&restored.stdout).contains("roster renew --force"), "{restored:?}");
-    let doctor = || text(&output(&[&["doctor"], settings.as_slice()].concat()).stdout);
+    let doctor = || text(&output(&[&["doctor", "--all"], settings.as_slice()].concat()).stdout);
     wait_until("the roster to be missed", PATIENCE, || doctor().contains("WRONG  roster"));
     wait_until("the advice", PATIENCE, || doctor().contains("roster renew --force"));
     assert_eq!(command(&fleet, "manager-1", &renew).0, Some(0));

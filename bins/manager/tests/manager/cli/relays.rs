@@ -36,7 +36,7 @@ async fn the_doctor_tries_each_relay_and_wrong_settings_are_refused() {
         .map(|key| Relay::bind(RelayConfig::at(free_address()), &key).unwrap());
     let [good, foreign] = relays.each_ref().map(Relay::local_addr);
     for (line, code, words) in [
-        (format!("doctor --relay={good}"), 0, "accepts this manager's passes"),
+        (format!("doctor --all --relay={good}"), 0, "accepts this manager's passes"),
         (format!("doctor --relay={good},{foreign}"), 1, "the same relay.key"),
         (format!("doctor --relay={}", free_address()), 0, "no relay answers"),
         (format!("serve --relay={good} --relay-key=certs/manager.key"), 2, "not an Ed25519"),

@@ -70,7 +70,7 @@ fn a_replaced_manager_is_noticed_and_one_command_mends_the_roster() {
     }
     assert_refused(run(&fleet, &format!("{renew} --unattended"), b""), "too few managers vouch");
     assert!(run(&fleet, renew, b"").unwrap().contains("strict    on"));
-    fleet.says(221, "doctor", "ok     roster       3 of its 3");
+    fleet.says(221, "doctor --all", "ok     roster       3 of its 3");
     let (_, status) = fleet.says(223, "status --json", "\"confirming\":3");
     let status: Value = serde_json::from_str(&status).unwrap();
     assert_eq!(status["roster"], json!({ "managers": 3, "confirming": 3, "needed": 2 }));

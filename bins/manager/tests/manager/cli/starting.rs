@@ -84,7 +84,7 @@ fn a_taken_discovery_port_is_a_warning_unless_it_was_asked_for() {
     settings.extend(files.iter().map(String::as_str));
     let refused = output(&[&["serve", "--discovery-listen=0.0.0.0:5353"], &settings[..]].concat());
     assert_eq!(refused.status.code(), Some(1), "{refused:?}");
-    let doctor = || text(&output(&[&["doctor"], &settings[..]].concat()).stdout);
+    let doctor = || text(&output(&[&["doctor", "--all"], &settings[..]].concat()).stdout);
     assert!(doctor().contains("look   port (UDP)"));
 
     let child = Child(program(&["serve"]).args(&settings).stderr(Stdio::piped()).spawn().unwrap());

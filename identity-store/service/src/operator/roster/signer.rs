@@ -156,7 +156,7 @@ pub fn check_rotation(files: &Files) -> Result<()> {
         ensure!(
             names_authorities(last.body(), &read_pem(&files.ca)?),
             "the last roster ({}) lacks the new CA, so clients would be shut out: run \
-             `telegraph-manager roster renew`, and give them time to learn it",
+             `roster renew`, and give them time to learn it",
             record.display()
         );
     }

@@ -202,10 +202,12 @@ impl History {
         of_backups.chain(self.pieces.iter().map(|it| it.last)).max().unwrap_or_default()
     }
 
-    /// Returns the time up to which the log is known to have been archived. Backups do not count,
-    /// because they are made whether or not that works.
+    /// Returns the time up to which the log is known to have been archived.
     pub(crate) fn archived_unix_ms(&self) -> Option<u64> {
-        self.pieces.iter().map(|it| it.time_unix_ms).max()
+        // An idle server stores its first piece up to an hour after its first backup. Later backups
+        // do not count, because they are made whether or not the log is archived.
+        let begun = self.backups.first().map(|it| it.time_unix_ms);
+        self.pieces.iter().map(|it| it.time_unix_ms).max().or(begun)
     }
 
     /// Returns whether a backup is the newest. Its time may be finer than that in its name.
@@ -288,7 +290,10 @@ mod tests {
         };
         let with_piece = archived("log/20270101T010000Z_T1-I45_T1-I50.piece");
         assert_eq!(archived("20270101T010000Z-T1-I50.backup"), with_piece - 3_600_000);
-        assert_eq!(History::among(&names()[..3], OURS).archived_unix_ms(), None);
+
+        let unarchived = History::among(&names()[..3], OURS);
+        assert!(unarchived.pieces.is_empty() && unarchived.backups.len() > 1);
+        assert_eq!(unarchived.archived_unix_ms(), Some(unarchived.backups[0].time_unix_ms));
     }
 
     #[test]

@@ -6,7 +6,10 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 
 use crate::cli::command_line::quoted;
-use crate::program::Program;
+use crate::program::{Program, Task};
+
+/// Words of the veto against a cluster beside backups.
+pub(crate) const HOLDS_BACKUPS: &str = "holds backups, so no new, empty cluster is formed";
 
 /// Returns the files named `*.backup` or `*.backup.age` below a directory. Blocks.
 pub(crate) fn backups_below(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
@@ -66,22 +69,25 @@ pub(in crate::backup) fn is_attachment(name: &str) -> bool {
 
 /// Returns why no cluster may form, given whether a `location` of this `kind` has backups.
 pub(in crate::backup) fn veto(
-    Program { command, noun, .. }: Program,
+    program: Program,
     kind: &str,
     location: &Path,
     has_backups: Result<bool, String>,
 ) -> Option<String> {
+    let Program { command, noun, .. } = program;
     let shown = location.display();
-    let argument = quoted(&[shown.to_string()]);
+    let by_hand = format!(
+        "If the data still exists, mount it or start the {noun}s that have it; if they run, \
+         correct this {noun}'s --discovery-host. If the data is lost, stop one waiting {noun}, \
+         move its data directory aside, and run `{command} restore {}` there. To begin without \
+         the old data, move the backups away, or set --wait-for-restore false",
+        quoted(&[shown.to_string()])
+    );
     match has_backups {
         Ok(false) => None,
-        Ok(true) => Some(format!(
-            "{shown} holds backups, so no new, empty cluster is formed. If the data still exists, \
-             mount it or start the {noun}s that have it; if they run, correct this {noun}'s \
-             --discovery-host. If the data is lost, stop one waiting {noun}, move its data \
-             directory aside, and run `{command} restore {argument}` there. To begin without the \
-             old data, move the backups away, or set --wait-for-restore false"
-        )),
+        Ok(true) => {
+            Some(format!("{shown} {HOLDS_BACKUPS}. {}", program.steps(Task::Restore, &by_hand)))
+        }
         Err(error) => Some(format!(
             "no new cluster is formed until {kind} can be read ({error}), because it may hold \
              backups. To begin without that check, set --wait-for-restore false"

@@ -32,7 +32,9 @@ fn a_starting_node_says_so_and_no_second_process_takes_its_socket() {
         for line in ["health", "health --live", "member list", "backup a", upgrade] {
             site.ends(line, 69, "is starting");
         }
-        assert!(!site.ends(&format!("doctor {flags}"), 0, "is starting").contains("Stop the"));
+        assert!(
+            !site.ends(&format!("doctor --all {flags}"), 0, "is starting").contains("Stop the")
+        );
 
         let _writer = fs::File::options().read(true).write(true).open(&pipe).unwrap();
         fs::remove_file(&pipe).unwrap();
@@ -130,8 +132,10 @@ fn without_a_quorum_the_missing_voters_and_the_next_step_are_named() {
             Kind::Host => "`seats recover`",
             Kind::Embedder => "`own_main cluster recover`",
         };
-        for (line, code) in [("status".into(), 3), (format!("doctor {}", site.flags(0, 3)), 1)] {
-            let said = site.ends(&line, code, "Missing voters: n1, n2. Bring them back");
+        for (line, code) in
+            [("status".into(), 3), (format!("doctor --all {}", site.flags(0, 3)), 1)]
+        {
+            let said = site.ends(&line, code, "Missing voters: n1, n2. If they are only cut off");
             assert!(said.contains(command) && said.contains("#too-few-managers"), "{said}");
         }
     });
@@ -156,7 +160,7 @@ fn the_file_may_name_the_discovery_hosts_in_the_singular_or_the_plural() {
         for key in ["discovery-host", "discovery-hosts"] {
             fs::write(site.path("node.toml"), format!("{key} = ['{}']", site.raft[1])).unwrap();
             let mut doctor =
-                site.command(&format!("doctor {} --config node.toml", site.alone(0, 3)));
+                site.command(&format!("doctor --all {} --config node.toml", site.alone(0, 3)));
             let said = shown(&doctor.output().unwrap());
             assert!(said.contains(&site.raft[1]), "{key}: {said}");
         }

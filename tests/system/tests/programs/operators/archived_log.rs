@@ -164,3 +164,17 @@ fn a_scheduled_backup_returns_only_with_the_log_before_it() {
     site.ends(&format!("log --backup {first} --latest"), 0, "bob");
     site.ends("log --backup b --latest", 0, "earlier commands need an earlier backup");
 }
+
+#[test]
+fn the_first_backup_of_an_idle_server_passes_the_check_of_the_archived_log() {
+    with_both(|site| {
+        let unarchived = site.serve(0, &site.alone(0, 1));
+        site.comes_to("health", 0, "");
+        site.write("https", "alice");
+        drop(unarchived);
+
+        let _node = serve(site, "");
+        site.ends("backup --scheduled", 0, "");
+        site.ends("backups b --try-restore --max-age 26h --max-log-age 2h", 0, "restores");
+    });
+}

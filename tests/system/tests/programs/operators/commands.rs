@@ -9,7 +9,7 @@ fn the_common_commands_answer_alike() {
     with_both(|site| {
         let flags = site.flags(0, 1);
         let standby_flags = format!("{} --never-votes true", site.flags(1, 1));
-        let doctor = format!("doctor {standby_flags}");
+        let doctor = format!("doctor --all {standby_flags}");
         site.ends(&doctor, 0, "does not run");
         let mut standby = site.serve(1, &standby_flags);
         site.comes_to(&doctor, 1, "it never votes");
@@ -56,7 +56,7 @@ fn the_common_commands_answer_alike() {
         site.ends(&doctor, 1, "has removed this");
 
         let rival = site.serve(2, &site.alone(2, 1));
-        site.comes_to(&format!("doctor {flags}"), 1, "WRONG  rival");
+        site.comes_to(&format!("doctor --all {flags}"), 1, "WRONG  rival");
         drop([first, rival]);
         for (line, code, words) in [
             ("status", 69, "Start it"),
@@ -77,7 +77,7 @@ fn the_common_commands_answer_alike() {
 fn a_damaged_log_is_reported_with_its_remedy_but_a_torn_tail_is_not() {
     with_both(|site| {
         let flags = site.alone(0, 1);
-        let doctor = format!("doctor {flags}");
+        let doctor = format!("doctor --all {flags}");
         let node = site.serve(0, &flags);
         site.write("https", "alice");
         drop(node);
@@ -130,7 +130,7 @@ fn a_script_that_has_inherited_a_terminal_is_asked_nothing() {
 #[test]
 fn the_variables_for_discovery_and_backups_are_read_alike() {
     with_both(|site| {
-        let doctor = format!("doctor {}", site.alone(0, 3));
+        let doctor = format!("doctor --all {}", site.alone(0, 3));
         for (line, name, value) in [
             (&*doctor, "DISCOVERY_HOST", &*site.raft[1]),
             (&doctor, "DISCOVERY_HOSTS", &site.raft[1]),
@@ -159,7 +159,7 @@ fn a_gap_in_log_time_is_shown_and_its_acceptance_is_reported() {
 
         let _node = site.serve_with_clock("+200d", &flags);
         site.comes_to("status", 0, "accept-clock");
-        site.ends(&format!("doctor {flags}"), 0, "look   log-time");
+        site.ends(&format!("doctor --all {flags}"), 0, "look   log-time");
         assert_eq!(site.objects("accept-clock --yes")[0]["accepted"], true);
         assert!(!site.ends("status", 0, "").contains("accept-clock"));
     });

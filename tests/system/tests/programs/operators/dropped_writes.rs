@@ -60,9 +60,11 @@ fn a_directory_means_its_newest_state_and_a_file_before_that_needs_a_choice() {
         restores(site, go_back, 1);
 
         if site.kind == Kind::Manager {
-            let said = site.ends(&format!("volume compare {file}"), 0, " --latest");
-            let position = said.split(' ').next().unwrap();
-            assert!(go_back.contains(&format!("--until {position} ")), "{said}");
+            let compare = format!("volume compare {file} --typed script");
+            let said = site.ends(&compare, 0, REFUSAL);
+            let [keeps, goes_back] = offers(&said)[..] else { panic!("{said}") };
+            assert!(keep.contains(keeps) && go_back.contains(goes_back), "{said}");
+            restores(site, &format!("restore {file} {flags} --chosen"), 1);
             site.ends("volume fetch b newest.backup", 0, "The state ends at");
             site.ends("backups newest.backup --try-restore", 0, "2 accounts");
         }
@@ -99,7 +101,7 @@ fn a_copy_of_a_backup_is_compared_with_the_log_that_the_settings_name() {
                 !site.ends("volume compare last.backup --backup-dir all", 0, "").contains("all/")
             );
             let compare = "volume compare last.backup --backup-dir apart/key --backup-log-every 1s";
-            assert!(site.ends(compare, 0, "was not read").contains("\nT"));
+            assert!(site.ends(compare, 0, "was not read").contains(" --until T"));
         }
     });
 }

@@ -58,6 +58,28 @@ fn a_node_without_data_waits_beside_its_backups_unless_it_is_told_not_to() {
 }
 
 #[test]
+fn the_managers_of_a_stack_name_its_scripts() {
+    let site = Site::new(Kind::Manager);
+    let flags = format!("{} {GUARD}", site.alone(0, 1));
+    let in_swarm = |line: &str| {
+        let mut command = site.command(line);
+        command.env("TELEGRAPH_DEPLOYMENT", "swarm");
+        command
+    };
+
+    let first = site.start(0, in_swarm(&format!("serve {flags}")));
+    site.comes_to("status", 0, "run `deploy/manager.sh roster renew`");
+    site.comes_to("backups backups", 0, "intact");
+    site.lose(0, first);
+
+    let _waiting = site.start(0, in_swarm(&format!("serve {flags}")));
+    site.comes_to("status", 3, "`deploy/data.sh restore PLACE`");
+    assert!(!site.ends("status --json", 3, "\"[-]new-cluster ").contains("data directory"));
+    let renewed = shown(&in_swarm("certs renew --dir certs").output().unwrap());
+    assert!(renewed.contains("`deploy/up.sh --no-people` brings"), "{renewed}");
+}
+
+#[test]
 fn status_says_that_an_emptied_member_has_joined_no_cluster() {
     with_both(|site| {
         let _voter = site.serve(0, &site.flags(0, 1));
