@@ -1,6 +1,5 @@
 # shellcheck shell=bash
-# Functions for the managers of a Swarm stack, and for people in containers. An operator can use them
-# as well: `source deploy/common.sh`, then for example `manager status`.
+# Functions for the managers of a Swarm stack, and for people in containers. The scripts of this folder source it.
 
 # Any shell must be able to read this far.
 case ${BASH_VERSION:-} in
@@ -28,6 +27,8 @@ source "$deploy/bucket.sh"
 source "$deploy/images.sh"
 # shellcheck source=deploy/leftovers.sh
 source "$deploy/leftovers.sh"
+# shellcheck source=deploy/members.sh
+source "$deploy/members.sh"
 # shellcheck source=deploy/placement.sh
 source "$deploy/placement.sh"
 # shellcheck source=deploy/relay.sh
@@ -89,8 +90,8 @@ explain() {
 # Creates or changes the managers' certificates: `certs init`, `certs renew`.
 certs() {
   mkdir -p "$TELEGRAPH_CERTS"
-  docker run --rm --user "$(id -u):$(id -g)" --volume "$TELEGRAPH_CERTS:/certs" "$(current_image)" \
-    certs "$@" --dir /certs
+  docker run --rm --user "$(id -u):$(id -g)" --volume "$TELEGRAPH_CERTS:/certs" --env TELEGRAPH_DEPLOYMENT=swarm \
+    "$(current_image)" certs "$@" --dir /certs
 }
 
 # Starts a manager for people outside on each host. These never get a vote.
@@ -101,46 +102,45 @@ publish() {
   wait_until "a manager for people outside on each host" has_public "$hosts"
 }
 
-has_public() { (($(manager status | grep -cE '^public-[0-9]+ +(standby|follower|leader) +0 ') >= $1)); }
-
 # Prints the containers on this host in which a manager answers.
 containers() { docker ps --quiet --filter "$of_stack" --filter health=healthy; }
 
 # Prints the container of a manager, such as manager-a-1.
 container_of() { docker ps --quiet --filter "name=^${stack}_${1%-*}\.${1##*-}\."; }
 
-# Prints the one of them that has run longest, if possible without a fence. A newer one may not belong to the
-# cluster yet.
-oldest_container() {
+# Whether the manager in a container has a leader, has caught up, and is not fenced.
+is_ready() { docker exec "$1" /telegraph-manager health &>/dev/null; }
+
+# Prints the container that has run longest, if possible of those that are ready.
+best_container() {
   local container
   for container in $(containers | tac); do
-    [[ $(docker exec "$container" /telegraph-manager health 2>&1) != *'is fenced'* ]] || continue
-    echo "$container"
-    return
+    ! is_ready "$container" || { echo "$container"; return; }
   done
   containers | tail -n 1
 }
 
 # Whether a person has typed the command at a terminal.
-is_attended() { [[ $- == *i* && -t 0 && -t 1 && -t 2 ]]; }
+is_attended() { [[ ($- == *i* || -n ${is_typed:-}) && -t 0 && -t 1 && -t 2 ]]; }
 
-# Runs a command of telegraph-manager beside a manager, if possible on this host.
+# Runs a command of telegraph-manager beside a manager: that of the container or task `asked`, or else if possible
+# one on this host.
 manager() {
-  local container task terminal=()
-  container=$(oldest_container)
-  if [[ "${1:-} ${2:-}" == 'roster renew' ]]; then
-    renew_roster "${@:3}"
-  elif [[ ${1:-} == backups ]]; then
-    backups "${@:2}"
-  elif [[ -n $container ]]; then
-    ! is_attended || terminal=(--interactive --tty)
-    docker exec "${terminal[@]}" "$container" /telegraph-manager "$@"
-  elif read -r task < <(running_voters 2>/dev/null); then
-    beside_task "$task" "$@"
-  else
-    echo "no manager runs on this host: \`docker stack ps $stack\` shows why, and \`deploy/data.sh list\` lists the backups" >&2
-    return 69
-  fi
+  local target terminal=()
+  [[ "${1:-} ${2:-}" != 'roster renew' ]] || { renew_roster "${@:3}"; return; }
+  [[ ${1:-} != backups ]] || { backups "${@:2}"; return; }
+
+  target=${asked:-$(best_container)}
+  [[ -n $target ]] || read -r target < <(running_voters 2>/dev/null) || true
+  ! is_attended || terminal=(--interactive --tty)
+  case $target in
+    *' '*) beside_task "$target" "$@" ;;
+    ?*) docker exec "${terminal[@]}" "$target" /telegraph-manager "$@" ;;
+    *)
+      echo "no manager runs on this host: \`docker stack ps $stack\` shows why, and \`deploy/data.sh list\` lists the backups" >&2
+      return 69
+      ;;
+  esac
 }
 
 # Verifies and lists the backups of this host, also while nothing runs: `backups [FILE] [--json]`.
@@ -163,12 +163,12 @@ delete_data() {
 # Fails if running managers lack their quorum, and miss one of these members. Those that are being
 # stopped do not count, because a restore or a recovery begins like that.
 check_unneeded() {
-  local name status
+  local name all
   [[ -n $(running_voters 2>/dev/null) ]] || return 0
-  status=$(manager status 2>/dev/null </dev/null) || true
-  [[ $status == *'too few: no quorum'* ]] || return 0
+  all=$(members 2>/dev/null) || true
+  ((2 * $(grep -c ' true away ' <<<"$all") >= $(grep -c ' true ' <<<"$all"))) || return 0
   for name; do
-    [[ $name != manager* ]] || ! grep --quiet "^$name  *away " <<<"$status" ||
+    [[ $name != manager* ]] || ! grep --quiet "^$name [a-z]* away " <<<"$all" ||
       refuse "Nothing was deleted, because the cluster has no quorum, and $name could bring it" \
         "back. Scale the managers up again. To restore or recover instead, first scale them" \
         "all to 0." || return
@@ -216,21 +216,6 @@ stopped_manager() {
     sleep 3
   done
 }
-
-# Whether there is a leader, and this many voters, which all answer: `has_voters 5`, `has_voters '*'`.
-has_voters() {
-  local status
-  status=$(manager status) && [[ $status == *'voters    '$1', all answer'* ]]
-}
-
-# A restored cluster is healthy before it takes writes, and `health` then adds a note.
-takes_writes() {
-  local said
-  said=$(manager health) && [[ $said != *'takes no writes'* ]]
-}
-
-waits_for_restore() { [[ $(manager status 2>&1) == *'holds backups'* ]]; }
-has_formed_or_waits() { has_voters '*' || waits_for_restore; }
 
 # Runs a command of telegraph for a person who is online.
 telegraph() { docker exec --interactive "$stack-$1" /telegraph "${@:2}"; }
@@ -280,7 +265,8 @@ prepare() {
   fi
   if [[ ! -e $TELEGRAPH_CERTS/manager.key ]]; then
     step "a certificate authority, and the managers' certificate"
-    certs init
+    # curl checks the names by which people call the published port.
+    certs init ${TELEGRAPH_CLIENT_ADDRESSES:+"--host=$(sed -E 's/:[0-9]+(,|$)/\1/g; s/[][]//g' <<<"$TELEGRAPH_CLIENT_ADDRESSES")"}
   fi
 }
 

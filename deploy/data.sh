@@ -11,7 +11,7 @@
 #   deploy/data.sh recover               shows what is left after the loss of the quorum; with
 #                                        --accept-loss, makes a new cluster from the newest data
 #   deploy/data.sh set-aside HOST [--yes]  stops the managers of a host that do not belong to the cluster
-#                                        on the other hosts, and moves their data into subfolders
+#                                        that serves, and moves their data into subfolders
 #
 # With --from WORD, backup and recover use only the data of that host, manager or cluster. A recovery then
 # goes on although the backups have later writes, or cannot be read.
@@ -23,7 +23,7 @@
 set -euo pipefail
 # shellcheck source=deploy/common.sh
 source "$(dirname "$0")/common.sh"
-shopt -s inherit_errexit
+shopt -s inherit_errexit extglob
 
 now=$(date -u +%Y%m%dT%H%M%SZ)
 as_caller=(--user "$(id -u):$(id -g)")
@@ -74,8 +74,7 @@ back_up() {
   file=$(realpath "$file")
   [[ ! -e $file ]] || refuse "$file exists already; choose another name"
   [[ -w $(dirname "$file") ]] || refuse "you cannot write to $(dirname "$file")"
-  if [[ -z $from ]] && leader=$(manager status 2>/dev/null | awk '$2 == "leader" { print $1 }') &&
-    leader=$(running_voters | grep "^$leader "); then
+  if [[ -z $from ]] && manager health &>/dev/null && leader=$(running_voters | grep "^$(members_where 'role == "leader"') "); then
     read -r survivor holder _ <<<"$leader"
   else
     [[ -z $absent ]] || echo "warning: these hosts cannot be asked, and may have newer data: $absent" >&2
@@ -89,24 +88,15 @@ back_up() {
   docker run --rm --network none "${receiver[@]:1}" --workdir /files "$tool" backups -- "${file##*/}"
 }
 
-# Runs a command that lists the backups of a place, which may have none: `listing PLACE COMMAND...`.
-listing() {
-  local said line code=0
-  { said=$("${@:2}" 2>&1 >&3) || code=$?; } 3>&1
-  [[ $said != *'no backup was found'* ]] || { echo "$1 has no backup." >&2; return; }
-  [[ -z $said ]] || while read -r line; do echo "$1: $line" >&2; done <<<"$said"
-  return "$code"
-}
-
+# Lists the backups of a host or of the bucket. A host may have none, and its program then fails without a line.
 list_at() {
-  local name
-  if [[ $1 == s3://* ]]; then
-    listing "$1" managers_job "$(this_host)" "$tool" backups "$1"
-  else
-    name=$(host_name "$1")
-    listing "$name" job "$1" --user 0 --mount "$(backups_mount)" "$tool" backups /backups |
-      sed --unbuffered "s| /backups/| $name:/backups/|"
-  fi
+  local name found code=0
+  [[ $1 != s3://* ]] || { managers_job "$(this_host)" "$tool" backups "$1"; return; }
+  name=$(host_name "$1")
+  found=$(job "$1" --user 0 --mount "$(backups_mount)" "$tool" backups /backups 2>"$scratch/$1") || code=$?
+  sed "s|^|$name: |" "$scratch/$1" >&2
+  [[ -z $found ]] || sed --unbuffered "s| /backups/| $name:/backups/|" <<<"$found"
+  [[ $code$found == 1 ]] || return "$code"
 }
 
 # Passes a sorted list on. A host warns only if its own backups are in doubt, so this compares those of all.
@@ -216,7 +206,7 @@ wait_for_writes() {
   wait_until "the cluster to take writes" takes_writes ||
     refuse "The data is restored, but the cluster takes no writes until $((voters / 2 + 1)) managers vote. Do not restore again." \
       "\`docker stack ps --no-trunc $stack\` shows why managers do not run. Correct that, or start more where" \
-      "they can: docker service scale ${stack}_$first=$((voters / 2 + 1)). Then renew the roster: source deploy/common.sh; renew_roster"
+      "they can: docker service scale ${stack}_$first=$((voters / 2 + 1)). Then renew the roster: deploy/manager.sh roster renew"
 }
 
 # Swarm knows nothing of volumes, so the first manager is tied to the restored one until it runs.
@@ -235,7 +225,7 @@ start_managers() {
   expected=$(hosted_voters)
   wait_until "all voters" has_voters $((expected < voters ? expected : voters))
   offer_roster
-  manager status || true
+  summarise
   [[ -z ${TELEGRAPH_PUBLIC_PORT:-} || $replicas != *'public 0' ]] ||
     echo "No port is open for people outside. To open it: deploy/up.sh --no-people --publish $TELEGRAPH_PUBLIC_PORT"
 }
@@ -288,31 +278,15 @@ open_here() (
 # Succeeds if the program has to choose the files, for a moment or for the newest state of a place.
 needs_choice() { ((${#moment[@]})) || [[ -n $wants_newest ]]; }
 
-# Prints the command for the arguments of a restore that a job has named: `restore_command HOST ARGUMENTS`.
-restore_command() {
-  local arguments=$2
-  case $arguments in
-    /backups*) arguments=$(host_name "$1"):$arguments ;;
-    /files*) arguments="${file@Q} --${arguments#* --}" ;;
-  esac
-  [[ -z $identity ]] || arguments="${arguments% --identity KEY_FILE} --identity ${identity@Q}"
-  echo "  deploy/data.sh restore $arguments"
-}
-
-# Runs `volume compare`, and fails if a restore would drop archived writes unasked: `compare JOB HOST ARGUMENT...`.
+# Runs `volume compare`, and fails with its refusal if a restore would drop archived writes unasked:
+# `compare JOB HOST ARGUMENT...`. The refusal has the paths of the job, which become those of the operator.
 compare() {
-  local found position better
-  found=$("$@")
-  [[ -n $found && ${words[0]} == restore && -z $goes_back ]] || return 0
-
-  read -r position better <<<"$found"
-  if [[ -n $better ]]; then
-    echo "Nothing was changed, because the archived log goes beyond this backup. To keep those writes:"
-    restore_command "$2" "$better"
-  else
-    echo "Nothing was changed, because the archived log may go beyond this backup. Try again when it can be read."
-  fi >&2
-  refuse "To go back to this backup, without later writes:"$'\n'"$(restore_command "$2" "${file@Q} --until $position")"
+  local refusal
+  refusal=$("${@:1:2}" --env "RESTORE_COMMAND=deploy/data.sh restore${identity:+ --identity ${identity@Q}}" \
+    --env "RESTORE_SOURCE=$file" "${@:3}")
+  [[ -n $refusal && ${words[0]} == restore && -z $goes_back ]] || return 0
+  refusal=${refusal// \/files*([! ])/" ${file@Q}"}
+  refuse "${refusal// \/backups/" $(host_name "$2"):/backups"}"
 }
 
 # Compares the backup that `sender` has at `path` with that host's backups, and for a restore with the bucket.
@@ -431,7 +405,7 @@ check_archive() {
     echo "The $1 was not compared with this data, and may have later writes. Try again when it can be read." >&2
   elif [[ -n $better ]]; then
     echo "The $1 has later writes of this cluster, which a recovery loses. This keeps them:" >&2
-    restore_command "$holder" "$better" >&2
+    echo "  deploy/data.sh restore ${better/#\/backups/$(host_name "$holder"):/backups}" >&2
   else
     return 0
   fi

@@ -80,7 +80,7 @@ print_if_runs() { ! runs_image "$@" || echo "$2"; }
 check_image() {
   in_parallel "$2" runs_image "$1" ||
     refuse "nothing was changed. Copy the images to each host, with the names that both of Docker's image stores keep:" \
-      "source deploy/common.sh; save_images | ssh HOST docker load"
+      "deploy/manager.sh save-images | ssh HOST docker load"
 }
 
 runs_image() {

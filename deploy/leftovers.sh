@@ -50,15 +50,11 @@ check_new_homes() {
 
 # Fails if the stack runs managers of two clusters. Voters do not look for standbys, so those are asked too.
 check_no_rival() {
-  local seen
-  seen=$({ manager status; in_parallel "$(running_in public)" status_of_task; } 2>/dev/null | grep ' rival: ') || true
-  [[ -n $seen ]] || return 0
-  echo "${seen%%. Two clusters*}" >&2
+  local sees=(members_where 'fails("rival")')
+  [[ -n $("${sees[@]}"; in_parallel "$(running_in public 2>/dev/null)" "${sees[@]}") ]] || return 0
   refuse "The stack runs two clusters, and both may take writes. \`deploy/data.sh recover\` shows the data of each host," \
     "and changes nothing. For the host of the unwanted cluster, run deploy/data.sh set-aside HOST. Then repeat this command."
 }
-
-status_of_task() { beside_task "$1" status; }
 
 # Whether Swarm runs a manager on a host, or keeps starting it there: `is_placed_at MANAGER HOST`.
 is_placed_at() {

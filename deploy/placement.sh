@@ -133,7 +133,7 @@ check_one_cluster() {
 
   cut -d ' ' -f 2- <<<"$found" | sort >&2
   refuse "${stack}_$1 has volumes of several clusters, so the one that runs may have begun empty. If it has your" \
-    "accounts, remove the others with delete_data NAME on their hosts. Otherwise use deploy/data.sh recover."
+    "accounts, remove the others with deploy/manager.sh delete-data NAME on their hosts. Otherwise use deploy/data.sh recover."
 }
 
 # Prints the host that has data of a service, and fails if several may have: `holder_of SERVICE IMAGE`.

@@ -42,6 +42,7 @@ deploy() (
       apply "$1" "$created/service.yml" || exit
       continue
     fi
+    echo "updating $service"
     undo_failed_update "$service"
     pin_if_settled "$service" || exit
     running=$(running_voters) is_leaderless=''
@@ -84,6 +85,7 @@ update_in_steps() {
       wait_until "${new%% *} to join" in_parallel "$new" has_leader ||
       refuse "a new task of $2 does not join, and the rollout has stopped there. Correct the cause or name the" \
         "earlier TELEGRAPH_TAG, and repeat the command" || return
+    echo "  ${new%% *} has joined again"
     wait_for_spare "$2" || return
   done
 }
@@ -220,10 +222,6 @@ in_order() {
   echo "${later[@]}"
 }
 
-# Both fail for a task that cannot be asked.
-has_leader() { [[ $(beside_task "$1" health 2>&1) == *'[+]leader'* ]]; }
-lacks_leader() { [[ $(beside_task "$1" health 2>&1) == *'[-]leader'* ]]; }
-
 # Prints a stack file with one service, which leaves the others alone: `only_service FILE SERVICE`. They
 # become extensions, because they may define anchors.
 only_service() {
@@ -348,14 +346,6 @@ wait_for_spare() {
     fi
     sleep 1
   done
-}
-
-# Prints the voters that are catching up.
-catching_up() {
-  { manager status 2>/dev/null || true; } | awk '
-    $2 == "follower" { is_voter[$1] = 1 }
-    $2 == "applied:" && /catching up/ { lags[$1] = 1 }
-    END { for (name in lags) if (name in is_voter) print name }' | sort | paste -sd ' '
 }
 
 # Waits until no voter is catching up. By default, that may take the hour in which a manager may load its accounts.

@@ -39,15 +39,15 @@ roster_checksum() {
 # Renews the roster if that needs no decision, and otherwise says how to.
 offer_roster() {
   step "the roster of their keys"
-  renew_roster --unattended ||
-    echo "The roster is unchanged. To renew it (docs/server/roster.md): source deploy/common.sh; renew_roster" >&2
+  quietly renew_roster --unattended ||
+    echo "The roster is unchanged. To renew it (docs/server/roster.md): deploy/manager.sh roster renew" >&2
 }
 
 # `save_draft FOLDER TASK`
 save_draft() { ask_roster "$2" draft >"$1/${2%% *}" || rm "$1/${2%% *}"; }
 
-# Runs a command of `roster` beside a task that `running_in` has printed, and repeats it during an
-# election: `ask_roster TASK COMMAND [RECORD]`. The record is its input.
+# Runs a command of `roster` beside a task that `running_in` has printed, and repeats it, because an
+# election may be under way: `ask_roster TASK COMMAND [RECORD]`. The record is its input.
 ask_roster() {
   local name host id container said input=()
   read -r name host id _ <<<"$1"
@@ -59,7 +59,6 @@ ask_roster() {
     else
       said=$(job "$host" --mount "$(data_mount "$name")" "${input[@]}" "$id" roster "$2" ${3:+/roster} 2>&1)
     fi && { echo "$said"; return; }
-    [[ $said == *"no leader"* || $said == *"no answer in time"* ]] || break
     sleep 1
   done
   refuse "$name: ${said%%$'\n'*}"

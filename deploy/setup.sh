@@ -223,47 +223,35 @@ with_s3() (
 
 # A manager that has backups but no data forms no cluster, however long this script waits.
 check_for_lost_data() {
-  local health
-  health=$(telegraph-manager health --config "$config" 2>&1) || true
-  [[ $health != *'holds backups'* ]] || fail "the manager has backups but no data, and waits for a restore:
-$health
-To do so, run this command again with '--restore DIRECTORY'"
+  [[ $(telegraph-manager status --json --config "$config" 2>/dev/null) != *'"[-]new-cluster '* ]] ||
+    fail "the manager has backups but no data, and waits for a restore: run this command again with '--restore DIRECTORY'"
 }
 
-# Fails if `volume compare` has printed this, because a restore would drop archived writes.
-refuse_loss() {
-  local position better keep='Try again when it can be read.'
-  read -r position better <<<"$1"
-  [[ -z $better ]] || keep="To keep those writes, use --restore $better"
-  [[ -z $position ]] || fail "nothing was restored, because the archived log may go beyond this backup.
-$keep
-To go back to this backup, add --until $position, and leave out --latest"
+# Fails with the program's refusal if a restore would drop archived writes: `compare FILE FLAG...`.
+compare() {
+  local refusal
+  refusal=$(with_s3 telegraph-manager volume compare "$@" --named "$named" \
+    --typed "$0 $host${identity:+ --identity ${identity@Q}} --restore")
+  [[ -z $refusal || -n $is_chosen ]] || fail "$refusal"
 }
 
 # Accounts that exist are never replaced, so that a repeated command does not undo later changes.
 restore() {
-  local staged=restored-$$ found ending='' chosen=()
+  local staged=restored-$$ named=$backup is_chosen=''
   [[ -z $(telegraph-manager volume describe "$data") ]] || fail "nothing was restored, because $data has data. To keep it, leave out
 --restore. To give it up, run 'systemctl stop telegraph-manager', and move its contents away"
+  [[ ! ${moment[*]} =~ --(before|until|past) ]] || is_chosen=yes
   if [[ ! -f $backup || -n $identity${moment[*]} ]]; then
     # Only the name of the original shows its history and its archived log.
-    found=$(with_s3 telegraph-manager volume compare "$backup")
-    [[ -n ${moment[*]} ]] || refuse_loss "$found"
-    ending=$(with_s3 telegraph-manager volume fetch "$backup" "$scratch/fetched.backup" ${identity:+"--identity=$identity"} "${moment[@]}")
-    [[ -z $ending ]] || echo "$ending"
+    is_chosen=${moment[*]} compare "$backup"
+    with_s3 telegraph-manager volume fetch "$backup" "$scratch/fetched.backup" ${identity:+"--identity=$identity"} "${moment[@]}"
     backup=$scratch/fetched.backup
   fi
   telegraph-manager volume check "$backup"
-  if [[ ${moment[*]} =~ --(before|until|past) && $ending =~ T[0-9]+-I[0-9]+ ]]; then
-    # The copy has the state that the operator has chosen, although the archived log may go on.
-    chosen=("--until=${BASH_REMATCH[0]}")
-  else
-    found=$(with_s3 telegraph-manager volume compare "$backup" --config "$config" --yes)
-    refuse_loss "$found"
-  fi
+  [[ -n $is_chosen ]] || compare "$backup" --config "$config" --yes
   systemctl stop telegraph-manager
   install -d -m 700 -o telegraph -g telegraph "$data" "$data/$staged"
-  with_s3 telegraph-manager restore "$backup" --config "$config" --data-dir "$data/$staged" "${chosen[@]}" | sed -n 1p ||
+  with_s3 telegraph-manager restore "$backup" --config "$config" --data-dir "$data/$staged" ${is_chosen:+--chosen} | sed -n 1p ||
     fail "if that names another backup or moment, give it to this command"
   telegraph-manager volume reset --restored "$staged" "$data"
 }

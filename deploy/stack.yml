@@ -14,6 +14,8 @@ x-manager: &manager
   image: ${TELEGRAPH_MANAGER_IMAGE:-telegraph-manager:latest}
   environment: &environment
     TELEGRAPH_BOOTSTRAP_EXPECT: "${TELEGRAPH_VOTERS:-5}"
+    # Messages then name the scripts of this folder.
+    TELEGRAPH_DEPLOYMENT: swarm
     TELEGRAPH_DISCOVERY_DNS: identity-manager
     TELEGRAPH_DISCOVERY_SCAN: ${TELEGRAPH_SUBNET:-10.99.0.0/24}
     # Every container counts as a caller of its own.

@@ -20,6 +20,25 @@ remove_ended() { true; }
 job() { mock_job "$@"; }
 END
 
+# Prints a refusal of `volume compare`, from the variables among the job's arguments: `refusal BETTER ARGUMENT...`.
+refusal() {
+  local word
+  for word; do [[ $word != RESTORE_* ]] || local "$word"; done
+  echo "nothing was restored:$RESTORE_COMMAND $1 or $RESTORE_COMMAND $RESTORE_SOURCE --until T1-I5"
+}
+
+# Prints `status --json` for members that are given as `NAME VOTES ROLE [UNMET_CHECK]`.
+status_of() {
+  local member name votes role check all=''
+  for member; do
+    read -r name votes role check <<<"$member"
+    all+=",{\"name\":\"$name\",\"role\":\"$role\",\"status\":{\"checks\":[\"[+]running x\""
+    all+="${check:+,\"[-]$check a \\\"quoted\\\" text, with: \{brackets]\"}]},\"votes\":$votes}"
+  done
+  echo "{\"managers\":[${all#,}],\"members\":[${all#,}],\"ready\":true}"
+}
+export -f refusal status_of
+
 # Checks the exit code and the output of a command: `ends CODE PATTERN COMMAND...`.
 ends() {
   local said code=0
@@ -36,12 +55,12 @@ test_a_host_without_backups_does_not_fail_the_list() {
       intact) echo 'intact   2027-01-01T00:00:00Z  /backups/one.backup'; return ;;
       damaged) echo 'UNUSABLE /backups/cut.backup' ;;
       empty) echo 'telegraph-manager: no backup was found: check the path' >&2 ;;
-      broken) echo 'cannot run the container' >&2 ;;
+      broken) echo 'cannot run the container' >&2; return 125 ;;
     esac
     return 1
   }
   export -f mock_job
-  at_a=intact at_b=empty ends 0 'b has no backup.*a:/backups/one.backup$' "$work/data.sh" list
+  at_a=intact at_b=empty ends 0 '^b: .*no backup was found.*a:/backups/one.backup$' "$work/data.sh" list
   at_a=intact at_b=damaged ends 1 'UNUSABLE b:.*a:/backups/one.backup$' "$work/data.sh" list
   at_a=intact at_b=broken ends 1 'b: cannot run' "$work/data.sh" list
   at_a=empty at_b=empty ends 1 'No backup was found' "$work/data.sh" list
@@ -83,10 +102,10 @@ test_a_restore_warns_of_another_history_before_it_asks() {
 }
 
 test_a_restore_of_one_file_stops_nothing_while_the_archived_log_goes_beyond_it() {
-  mock_job() { [[ $* != *'volume compare '*early* ]] || echo 'T1-I5 /files --latest'; }
+  mock_job() { [[ $* != *'volume compare '*early* ]] || refusal '/files/aa --latest' "$@"; }
   export -f mock_job
   export TELEGRAPH_BACKUP_URL=s3://bucket
-  local file both='early.backup. .*--latest.*early.backup. --until T1-I5'
+  local file both='early.backup. --latest.*early.backup --until T1-I5'
   touch "$work/early.backup"
   for file in {"$work",b:/backups,s3://bucket}/early.backup; do
     ends 1 "$both" "$work/data.sh" restore "$file" --yes
@@ -109,7 +128,8 @@ variables_of() { echo TELEGRAPH_BOOTSTRAP_EXPECT=1; }
 xargs() { cat >/dev/null; }
 mock_job() {
   case $* in
-    *--variables*'volume compare '* | *'volume newer /data /backups') echo -n "${beyond:-}" ;;
+    *--variables*'volume compare '*) [[ -z ${beyond:-} ]] || refusal "$beyond" "$@" ;;
+    *'volume newer /data /backups') echo -n "${beyond:-}" ;;
     *' restore /data/'*) echo "$*" >&2; trap - EXIT; exit 9 ;;
   esac
 }
@@ -124,12 +144,11 @@ test_only_a_chosen_moment_is_not_compared_with_the_bucket_and_the_backup_directo
   touch "$work/own.backup"
   for source in "$work/own.backup" b:/backups 'b:/backups --latest' s3://bucket; do
     read -ra source <<<"$source"
-    beyond='T1-I5 s3://bucket/aa --latest' ends 1 '^Nothing was.*restore s3://bucket/aa --latest.*--until T1-I5$' \
+    beyond='s3://bucket/aa --latest' ends 1 '^nothing was.*data.sh restore s3://bucket/aa --latest.*--until T1-I5$' \
       "$data" restore "${source[@]}" --yes
-    beyond=T1-I5 ends 1 '^Nothing was.*Try again.*--until T1-I5$' "$data" restore "${source[@]}" --yes
     ends 9 "$seen" "$data" restore "${source[@]}" --yes
   done
-  beyond='T1-I5 /backups/m/aa --latest' ends 1 'restore b:/backups/m/aa --latest' "$data" restore b:/backups/own.backup
+  beyond='/backups/m/aa --latest' ends 1 'restore b:/backups/m/aa --latest' "$data" restore b:/backups/own.backup
   beyond=T1-I5 ends 9 "$unseen" "$data" restore b:/backups --until T1-I5 --yes
   beyond=T1-I5 ends 9 "$unseen" "$data" restore b:/backups --past 2 --yes
 
@@ -141,39 +160,38 @@ test_only_a_chosen_moment_is_not_compared_with_the_bucket_and_the_backup_directo
 test_the_set_up_stops_nothing_while_the_archived_log_goes_beyond_the_state() {
   # The script itself needs root and systemd.
   # shellcheck source=/dev/null
-  source <(sed -n '/^fail()/p; /^refuse_loss()/,/^}/p; /^restore()/,/^}/p' "$scripts/setup.sh")
+  source <(sed -n '/^fail()/p; /^compare()/,/^}/p; /^restore()/,/^}/p' "$scripts/setup.sh")
   with_s3() { "$@"; }
   systemctl() { echo stopped; }
   install() { true; }
   telegraph-manager() {
     case $* in
-      'volume compare '*) [[ $* != *--config* ]] || echo 'T1-I5 s3://bucket/aa --latest' ;;
-      'volume fetch '*) echo 'The state ends at T1-I5.' ;;
+      'volume compare '*) [[ $* != *--config* ]] || echo "nothing was restored: ${*: -3}" ;;
       restore*) echo "$*" ;;
     esac
   }
   # shellcheck disable=SC2034 # The functions of the script read them.
-  restores() { local backup=$1 moment=("${@:2}") identity='' config=settings data=data scratch=$work; restore; }
+  restores() { local backup=$1 moment=("${@:2}") identity='' host=chat config=settings data=data scratch=$work; restore; }
 
-  local refusal='beyond this backup.*--restore s3://bucket/aa --latest.*--until T1-I5, and leave out --latest$'
+  local refusal="nothing was restored: ${work}[a-z./]* --typed .* chat --restore$"
   touch "$work/own.backup"
   ends 1 "$refusal" restores "$work/own.backup"
   ends 1 "$refusal" restores "$work"
   ends 1 "$refusal" restores "$work" --latest
-  ends 0 'stopped.restore .* --until=T1-I5$' restores "$work" --before=T1-I6
+  ends 0 'stopped.restore .* --chosen$' restores "$work" --before=T1-I6
 }
 
 test_data_that_could_bring_the_quorum_back_is_not_deleted() {
   # shellcheck source=/dev/null
   source "$work/common.sh"
-  local running=manager-1 voters='3, 1 answer, too few: no quorum'
+  local running=manager-1 third=away
   running_voters() { echo "$running"; }
-  manager() { printf '%s\n' {manager-2,public-1}'  away  -' "voters    $voters"; return 3; }
+  manager() { status_of 'manager-1 true follower' 'manager-2 true away' "manager-3 true $third" 'public-1 false away'; return 3; }
   ends 1 'manager-2 could bring it back' delete_data manager-9 manager-2
   [[ ! -e $work/volume-calls ]]
   ends 0 '^$' delete_data manager-9 public-1
   running='' ends 0 '^$' delete_data manager-2
-  voters='3, 2 answer, none of them may fail' ends 0 '^$' delete_data manager-2
+  third=leader ends 0 '^$' delete_data manager-2
   [[ $(grep -c '^volume rm' "$work/volume-calls") == 3 ]]
 }
 
@@ -273,13 +291,13 @@ xargs() { cat >>"$deploy/arguments"; }
 mock_job() { echo "$*" >>"$deploy/arguments"; }
 wait_for_update() { true; }
 offer_roster() { true; }
-manager() { echo "voters    3, all answer $note"; }
+manager() { status_of "manager-b-1 true leader $note" manager-b-{2,3}' true follower'; }
 END
   local restore=("$work/held/data.sh" restore --yes b:/backups/one.backup)
   export TELEGRAPH_PATIENCE=0
   note='' ends 0 'manager-b gets a further manager' "${restore[@]}"
   grep --quiet -x telegraph_manager-b=3 "$work/held/arguments"
-  note='the restored cluster takes no writes' ends 1 'until 3 managers vote.*scale telegraph_manager-b=3' "${restore[@]}"
+  note=restore ends 1 'until 3 managers vote.*scale telegraph_manager-b=3' "${restore[@]}"
   [[ $(<"$work/held/arguments") != *--no-hold* ]]
 }
 
@@ -313,25 +331,50 @@ mock_third_voter() {
       ((left <= 0)) || { echo 'no: 1 of 3 voters would be ready'; return 3; }
     else
       echo $((left - 1)) >"$work/looks"
-      printf '%s\n' 'manager-a-1  leader  0' 'public-1  standby  5000' 'public-1  applied: nothing yet, catching up'
-      ((left <= 0)) || printf '%b\n' "$third"
+      ((left > 0)) || local third='true follower'
+      status_of 'manager-a-1 true leader' 'public-1 false standby applied' "manager-c-1 $third"
     fi
   }
 }
 
 test_a_rollout_waits_beyond_its_patience_for_a_voter_that_catches_up() {
   mock_third_voter
-  local third='manager-c-1  follower  7\nmanager-c-1  applied: up to T1-I2, 7 behind, catching up'
+  local third='true follower applied'
   echo 100 >"$work/looks"
   ends 0 '^waiting for manager-c-1 to catch up$' wait_for_spare manager-a
   (($(<"$work/looks") <= 0))
   echo 1000 >"$work/looks"
   ends 1 'manager-c-1 did not catch up within 3600 s' wait_for_spare manager-a
 
-  third='manager-c-1  away  -'
+  third='true away'
   in_parallel() { false; }
   echo 100 >"$work/looks"
   ends 1 '^manager-a was left alone' wait_for_spare manager-a
+}
+
+test_the_operator_gets_a_manager_with_a_leader_and_hears_of_an_unfinished_rollout() {
+  mkdir "$work/operator"
+  cp "$work"/*.sh "$work/operator"
+  cat >>"$work/operator/common.sh" <<'END'
+containers() { printf '%s\n' newer older; }
+container_of() { true; }
+running_voters() { echo 'manager-b-1 b image task'; }
+recall() { [[ $1 != rollout ]] || echo -n "${unfinished:-}"; }
+beside_task() { [[ $ready == *far* ]] && echo "far answers $2"; }
+docker() {
+  case $1/${4:-} in
+    exec/health) [[ $ready == *$2* ]] ;;
+    exec/*) echo "$2 answers $4" ;;
+    inspect/*) echo "$4" ;;
+  esac
+}
+END
+  local status=("$work/operator/manager.sh" status)
+  ready='older newer' ends 0 '^older answers status$' "${status[@]}"
+  ready=newer ends 0 '^The managers disagree.*: older.newer answers status$' "${status[@]}"
+  ready=far ends 0 '^The managers disagree.*: older newer.far answers status$' "${status[@]}"
+  ready='' ends 0 '^older answers status$' "${status[@]}"
+  ready=older unfinished='deploy/up.sh' ends 0 'A rollout is unfinished.*: deploy/up.sh$' "${status[@]}"
 }
 
 test_no_probe_that_restarts_a_node_asks_for_its_readiness() {

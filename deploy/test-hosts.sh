@@ -4,7 +4,7 @@
 #
 #   deploy/test-hosts.sh PROGRAMS [PART | STEP]...
 #
-#   three_zones  power cuts, failed upgrades, lost hosts and restores, while people behind NAT talk (the default)
+#   three_zones  a partition, power cuts, failed upgrades, lost hosts and restores, while people behind NAT talk (the default)
 #   two_hosts    five managers on two hosts, each of which is lost and returns; it needs minio
 #   from_file    a stack from a registry and a file, without up.sh; it needs docker-registry
 #   one_host     the stack for one host in a larger Swarm, whose voters have spread over it
@@ -26,7 +26,7 @@ shift
 for name in "${@:-three_zones}"; do
   case $name in
     three_zones)
-      steps+=(hosts install power_cuts missing_image failed_upgrade rollback upgrade lost_host replacement
+      steps+=(hosts install partition power_cuts missing_image failed_upgrade rollback upgrade lost_host replacement
         backup restore stopped lost_quorum recovery) ;;
     two_hosts) steps+=(pair moved_tag cut_off without_a return_a rival three_and_two without_b return_b) ;;
     from_file) steps+=(hosts file_install file_upgrade file_restore) ;;
@@ -63,7 +63,7 @@ on() {
 # `page` names another manual.
 manual() {
   local line=$2 pair
-  grep --quiet --fixed-strings -- "$line" "${page:-docs/server/swarm.md}" || refuse "the manual lacks: $line" || return
+  grep --quiet --fixed-strings -- "$line" "${page:-docs/server/swarm.md}" docs/server/swarm-tasks.md || refuse "the manual lacks: $line" || return
   for pair in "${@:3}"; do line=${line//"${pair%%=*}"/"${pair#*=}"}; done
   on "$1" "$line"
 }
@@ -96,10 +96,10 @@ all_run() {
     grep -cF "$(for name in telegraph-{manager,relay}; do lasting_name "$name" "$name:$1"; done)") == 9 ]]
 }
 
-# Registers a person behind a NAT of their own, and keeps them online: `welcome NAME LINK`.
+# Registers a person behind a NAT of their own, and keeps them online: `welcome NAME LINK DOCKER_OPTION...`.
 welcome() {
   local device=(--network "$1" --volume "$1:/profile" --volume "$work/password:/password:ro"
-    --env TELEGRAPH_PASSWORD_FILE=/password --env TELEGRAPH_TIMEOUT=120 telegraph:old)
+    --env TELEGRAPH_PASSWORD_FILE=/password --env TELEGRAPH_TIMEOUT=120 "${@:3}" telegraph:old)
   docker network create "$1"
   docker run --rm "${device[@]}" register "$1" --invitation "$2"
   docker run --detach --name "$stack-$1" "${device[@]}" run
@@ -205,11 +205,46 @@ step_install() {
   [[ $said == *'People need an invitation'* && $said != *anybody* ]]
   cp -r "$lab/a/deploy/created/telegraph/certs" "$work/copy"
   # The copy does not know of this.
-  on a 'renew_roster --strict on'
-  manual a settings >"$work/settings"
+  on a 'deploy/manager.sh roster renew --strict on'
+  manual a 'deploy/manager.sh settings' >"$work/settings"
   welcome alice "$(grep -o 'telegraph:invite/.*' <<<"$said")"
   refuses invitation telegraph alice --profile /profile/other register mallory --invitation "$(grep -o 'telegraph:invite/.*' <<<"$said")"
   meets_alice b bob
+  # The certificate has the names of --relay.
+  at_home curl --silent --fail --cacert "$work/copy/ca.pem" "https://$(address_of b):8000/openapi.json"
+}
+
+# Drops all packets between a host and the other two, or lets them pass again: `separate -I|-D HOST`.
+separate() {
+  local other
+  for other in a b c; do
+    [[ $other != "$2" ]] || continue
+    ip netns exec "telegraph-$2" iptables "$1" INPUT -s "$(address_of "$other")" -j DROP
+    ip netns exec "telegraph-$other" iptables "$1" INPUT -s "$(address_of "$2")" -j DROP
+  done
+}
+
+is_online_at() { [[ $(on "$1" "deploy/manager.sh account show $2 --json") == *'"state":"online"'* ]]; }
+
+# People still reach all three hosts. The guest is idle, and begins at the host that is then cut off.
+step_partition() {
+  local managers
+  managers=$(address_of c):8000,$(address_of a):8000,$(address_of b):8000
+  welcome guest-idle "$(on a 'manager account invite --link')" --env "TELEGRAPH_MANAGER=$managers"
+  wait_until "the guest to be online" is_online_at a guest-idle
+  separate -I c
+  wait_until "host c to miss the others" says "deploy/data.sh recover" on c 'deploy/manager.sh status'
+  wait_until "a leader" serves a
+
+  # Three leases pass, and a new leader grants one.
+  local end=$((SECONDS + 45))
+  while ((SECONDS < end)); do is_online_at a guest-idle; done
+  wait_until "the guest to find alice" telegraph guest-idle accept alice
+  writes alice guest-idle "during the partition"
+  docker rm --force "$stack-guest-idle"
+  separate -D c
+  has_accounts alice bob
+  wait_until "Swarm to settle" on a '! absent_hosts | grep . && is_settled'
 }
 
 step_power_cuts() {
@@ -257,10 +292,12 @@ step_upgrade() {
   # The three relays come first.
   TELEGRAPH_PATIENCE=600 wait_until "zone a to restart" says "$(lasting_name telegraph-manager telegraph-manager:new)" on a 'image_of manager-a'
   kill -KILL -- -$!
+  says "A rollout is unfinished" manual b 'deploy/manager.sh status'
   refuses "lacks the stack's certificates" upgrade_to c new
   give_certificates c
   upgrade_to c new
   all_run new
+  [[ $(on b 'deploy/manager.sh status' 2>&1) != *unfinished* ]]
   writes bob alice "after the upgrade"
 }
 
@@ -278,7 +315,7 @@ step_lost_host() {
 
 step_replacement() {
   add_host a b new
-  manual a settings | diff - "$work/settings"
+  manual a 'deploy/manager.sh settings' | diff - "$work/settings"
   give_certificates a
   manual a 'deploy/up.sh --no-people'
   tasks_at b c | diff - "$work/survivors"

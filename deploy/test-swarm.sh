@@ -29,8 +29,8 @@ source "$deploy/tests/hosts.sh"
 source "$deploy/tests/minio.sh"
 
 kind=drill chosen=() is_json=''
-quick='forms rolling_update restart wiped_volume killed_leader no_names moved_client'
-quick+=' former_volume long_start busy_host scheduled_backup deaf_version guards bucket bad_hour'
+quick='forms first_call rolling_update restart wiped_volume killed_leader no_names moved_client'
+quick+=' former_volume dropped_data long_start busy_host scheduled_backup deaf_version guards bucket bad_hour'
 while (($#)); do
   case $1 in
     --all) chosen=($(compgen -A function drill_ | sed 's/^drill_//')) ;;

@@ -99,8 +99,8 @@ if [[ -n $s3_file ]]; then
 fi
 if [[ -n $wanted_managers ]]; then
   check_growth "$stack_file" "$wanted_managers" || exit 2
-  voters=$(manager status 2>/dev/null | awk '$1 == "voters" { print $2 + 0 }') || true
-  if ((${voters:-0} > wanted_managers)); then
+  voters=$(members_where votes | wc -l)
+  if ((voters > wanted_managers)); then
     echo "the cluster has $voters voters, and could lose its quorum: shrink it first (docs/server/swarm.md)" >&2
     exit 2
   fi
@@ -114,11 +114,13 @@ if (($(active_hosts | wc -l) > 2 && $(docker node ls --quiet --filter role=manag
 elif [[ $(docker node ls --quiet | wc -l) == 2 && -n $(docker node ls --quiet --filter role=worker) ]]; then
   echo "warning: the other host cannot take over from this one, unless it manages the Swarm too: docker node promote HOST" >&2
 fi
-deploy_relay
 has_stack || { is_new=yes; rm -f "$TELEGRAPH_CERTS/clients-ca.pem"; }
+remember rollout "${TELEGRAPH_TAG:+TELEGRAPH_TAG=$TELEGRAPH_TAG }deploy/up.sh --no-people"
+deploy_relay
 step "the managers"
 deploy "$stack_file"
 wait_until "all managers to run this version" is_settled
+forget rollout
 check_no_rival
 if [[ -n $is_new ]]; then
   wait_until "a cluster" has_formed_or_waits
@@ -131,16 +133,15 @@ wait_for_catch_up
 check_no_rival
 offer_roster
 [[ -z $port ]] || publish
-# An election may be under way.
-manager status || wait_until "a leader" has_voters '*'
-if has_service manager-c && manager member list |
-  awk '$2 == "yes" { all++; zone[substr($1, 1, 9)]++ } END { for (it in zone) if (2 * zone[it] > all) exit; exit 1 }'; then
+summarise
+if has_service manager-c && members_where votes |
+  awk '{ zone[substr($1, 1, 9)]++ } END { for (it in zone) if (2 * zone[it] > NR) exit; exit 1 }'; then
   echo "warning: one zone has a majority of the votes, so its loss stops the service. See \"Replace a host\" in docs/server/swarm.md" >&2
 fi
 registration=$(given_registration)
 [[ $registration != closed ]] || exit 0
 if [[ -n $port && -n ${TELEGRAPH_CLIENT_ADDRESSES:-} ]] && link=$(manager account invite --link); then
-  step "for the first person outside; \`manager account invite --link\` makes another"
+  step "for the first person outside; \`deploy/manager.sh account invite --link\` makes another"
   echo "telegraph web $link"
 elif [[ -n $port ]]; then
   echo "Invitation links name internal addresses until you give --address HOST." >&2
@@ -164,6 +165,6 @@ telegraph alice read bob
 cat <<END
 
 Talk:       docker exec -it $stack-alice /telegraph send bob 'How are you?'
-Look:       source deploy/common.sh; manager status
+Look:       deploy/manager.sh status
 Take down:  deploy/down.sh
 END

@@ -12,7 +12,7 @@ block_of() {
 
 # Runs a line in the shell of step 5.
 as_team() {
-  manual a 'export TELEGRAPH_STACK=accounts TELEGRAPH_CERTS=$PWD/certs; source deploy/common.sh' "common.sh=common.sh; $1"
+  manual a 'export TELEGRAPH_STACK=accounts TELEGRAPH_CERTS=$PWD/certs' "/certs=/certs; source deploy/common.sh; $1"
 }
 
 # Makes the changes of step 3, and deploys the file.
@@ -50,7 +50,7 @@ step_file_install() {
   on a "$(block_of 1 first)"
   deploy_file first
   wait_until "five voters" as_team 'has_voters 5 && has_public 3'
-  as_team renew_roster
+  as_team 'deploy/manager.sh roster renew'
   wait_until "a registration" register_with_team alice
   echo alice >"$work/acknowledged"
 }

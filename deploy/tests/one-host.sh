@@ -28,9 +28,9 @@ step_gathering() {
   local name before
   set_availability pause c
   for name in $(voters_on c); do
-    manual c "manager member can-restart NAME && docker stop \$(container_of NAME)" "NAME=$name"
+    manual c "deploy/manager.sh member can-restart NAME && docker stop \$(deploy/manager.sh container NAME)" "NAME=$name"
     wait_until "$name to vote on host a" on a "docker exec \$(container_of $name) /telegraph-manager health && has_voters 3"
-    manual a renew_roster
+    manual a 'deploy/manager.sh roster renew'
   done
   set_availability active c
 

@@ -58,6 +58,26 @@ drill_former_volume() {
   echo "$moved came back to its former volume, and has its vote again"
 }
 
+# The steps that the messages of a stack give for a manager that must lose its data.
+drill_dropped_data() {
+  up
+  "$deploy/manager.sh" member remove manager-2
+  wait_until "the advice" says "deploy/data.sh set-aside" docker service logs "${stack}_manager"
+  wait_until "its data to be set aside" says replaced-TIME "$deploy/data.sh" set-aside "$(host_name "$(this_host)")"
+  wait_until "five voters" has_voters 5
+  mend_roster 5
+  echo "a manager was removed, and came back without its data"
+}
+
+drill_first_call() {
+  up
+  local call
+  call=$(sed -n '/^## A stack/,$p' "$deploy/../docs/messenger/rest-api.md" | grep -o 'curl .*')
+  docker run --rm --network "$stack" --user 0 --no-healthcheck --volume={/usr:/usr,/lib:/lib}:ro --entrypoint /usr/bin/dash \
+    --volume "$TELEGRAPH_CERTS/ca.pem:/ca.pem:ro" "$image" -c "$call" | grep -o /heartbeat
+  echo "curl reaches a new stack by the name identity-manager"
+}
+
 drill_long_start() {
   up
   reaches_volumes
@@ -86,7 +106,7 @@ drill_long_start() {
 drill_scheduled_backup() {
   up
   reaches_volumes
-  says "limited to 1536 MB" manager doctor
+  says "limited to 1536 MB" manager doctor --all
   register_witness
   local volume own=${stack}_manager-1 saved
   volume=$(volume_of backups)
@@ -96,7 +116,7 @@ drill_scheduled_backup() {
   wait_until "the next backup" compgen -G "$volume/$own/*.backup"
   stop_and_wipe 1 2 3 4 5
   scale 5
-  wait_until "the managers to wait for a restore" says "holds backups" manager status
+  wait_until "the managers to wait for a restore" says "deploy/data.sh restore" "$deploy/manager.sh" status
   wait_until "all five to start" says 5/5 docker service ls --filter "name=${stack}_manager"
   stop_and_wipe 1 2 3 4 5
   saved=$(backups "/backups/$own")
@@ -131,7 +151,7 @@ drill_relay() {
   "$deploy/up.sh" --no-people --relay "$address"
   # A call without the option keeps the relay.
   "$deploy/up.sh" --no-people
-  wait_until "the managers to name it" says "$address accepts" manager doctor
+  wait_until "the managers to name it" says "$address accepts" manager doctor --all
   wait_until "the roster" says "5 of its 5 managers confirm" manager status
   bring_online "relayed-$RANDOM"
   wait_until "a line" has_line
@@ -149,7 +169,7 @@ drill_compose_relay() {
   export TELEGRAPH_RELAYS TELEGRAPH_RELAY_PORT=17444
   trap 'quietly compose --file "$deploy/compose-relay.yml" down --volumes --timeout 0' EXIT
   compose "${file[@]}" up --detach
-  wait_until "the relay" says "17444 accepts" compose "${file[@]}" exec -T manager-1 /telegraph-manager doctor
+  wait_until "the relay" says "17444 accepts" compose "${file[@]}" exec -T manager-1 /telegraph-manager doctor --all
   compose_has_roster
   echo "a second file adds a relay that accepts the managers' passes"
 }

@@ -109,7 +109,7 @@ step_return_a() {
   bring_back a b
   at a container prune --force
   at a image prune --all --force
-  manual b 'save_images | ssh HOST docker load' "ssh HOST docker=docker --host unix://$lab/a/docker.sock"
+  manual b 'deploy/manager.sh save-images | ssh HOST docker load' "ssh HOST docker=docker --host unix://$lab/a/docker.sock"
 
   refuses 'deploy/data.sh set-aside host-a' manual a 'deploy/up.sh --no-people --publish PORT' PORT=8000
   [[ -z $(tasks_at a) ]]
@@ -144,10 +144,10 @@ step_three_and_two() {
   manual b 'docker service scale --detach telegraph_manager-b=2'
   wait_until "one to end" says manager-b away_at a
   name=$(away_at a | grep manager-b)
-  wait_until "its removal" manual a 'manager member remove NAME' "NAME=$name"
-  wait_until "its volume to go" manual b 'delete_data NAME' "NAME=$name"
+  wait_until "its removal" manual a 'deploy/manager.sh member remove NAME' "NAME=$name"
+  wait_until "its volume to go" manual b 'deploy/manager.sh delete-data NAME' "NAME=$name"
   wait_until "five voters" on a 'has_voters 5'
-  manual a renew_roster
+  manual a 'deploy/manager.sh roster renew'
   serves_guest a guest3
   is_whole_pair
 }
@@ -157,7 +157,7 @@ step_three_and_two() {
 remove_zone_b() {
   local name
   for name in $(away_at a); do
-    [[ $name != manager-b-* && $name != "$1" ]] || manual a 'manager member remove NAME' "NAME=$name" || return
+    [[ $name != manager-b-* && $name != "$1" ]] || manual a 'deploy/manager.sh member remove NAME' "NAME=$name" || return
   done
   on a 'has_voters 3'
 }
@@ -181,7 +181,7 @@ step_return_b() {
   manual a 'deploy/data.sh set-aside HOST' HOST=host-b
   manual a 'deploy/up.sh --no-people --publish PORT' PORT=8000
   wait_until "five voters" on a 'has_voters 5'
-  manual a renew_roster
+  manual a 'deploy/manager.sh roster renew'
   serves_guest b guest5
   is_whole_pair
 }
