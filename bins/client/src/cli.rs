@@ -223,6 +223,9 @@ pub(crate) enum Command {
     Login {
         /// Username of the account; optional in a profile that has one.
         username: Option<String>,
+        /// Finds the server by any invitation link to it, even a used one.
+        #[arg(long, value_name = "LINK")]
+        invitation: Option<String>,
     },
     /// Stays online: prints incoming messages, sends typed ones, delivers pending ones.
     Run(RunSettings),
@@ -391,6 +394,8 @@ impl Arguments {
 
 #[cfg(test)]
 mod tests {
+    use telegraph_interface::commands::typed_line::TypedLine;
+
     use super::*;
 
     #[test]
@@ -421,6 +426,17 @@ mod tests {
             names.len() > 20 && names.iter().all(|it| Command::has_subcommand(it)),
             "{names:?}"
         );
+    }
+
+    #[test]
+    fn every_command_works_after_a_slash_or_is_named_for_the_command_line() {
+        for name in Arguments::command().get_subcommands().map(clap::Command::get_name) {
+            if let TypedLine::Invalid(answer) = TypedLine::parse(&format!("/{name}")) {
+                assert!(!answer.contains("there is no command"), "{answer}");
+            }
+        }
+        let passwd = format!("{:?}", TypedLine::parse("/passwd"));
+        assert!(passwd.contains("`telegraph passwd`"), "{passwd}");
     }
 
     #[test]

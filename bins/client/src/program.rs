@@ -32,6 +32,7 @@ use telegraph_interface::output;
 use telegraph_interface::output::stdout;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::socket::control;
+use telegraph_interface::text::ending::taken_back;
 use telegraph_interface::text::help;
 use telegraph_interface::text::language::{Language, Phrase, phrase, t};
 use telegraph_interface::text::time::utc_note;
@@ -101,8 +102,9 @@ async fn dispatch(version: &'static str) -> Result<u8, CommandError> {
         Command::Register { username, invitation } => {
             return access::register(global, options, &username, invitation).await;
         }
-        Command::Login { username } => {
-            return access::login(global, options, username.as_deref()).await;
+        Command::Login { username, invitation } => {
+            return access::login(global, options, username.as_deref(), invitation.as_deref())
+                .await;
         }
         Command::Safekeeping(Safekeeping::Recover(it)) => {
             return Box::pin(passwords::recover(global, options, it)).await;
@@ -175,9 +177,7 @@ async fn unlocked(global: &Global, options: Options) -> Result<Client, CommandEr
         .take_back(&password)
         .await
         .inspect_err(|_| drop(Warnings::of(&client)))?;
-    if let Some(why) = taken {
-        output::note(&t!("ui-taken-back", why));
-    }
+    access::note(taken.map(taken_back));
     Ok(client)
 }
 

@@ -360,7 +360,7 @@ impl Prompt {
     fn report_client_event(&self, event: ClientEvent) -> Result<(), ClientError> {
         let (name, text) = describe(&event);
         self.report(json!({ "event": name }), &text.to_string())?;
-        if let ClientEvent::SessionEnded { why, replaced } = event
+        if let ClientEvent::SessionEnded { why, replaced, .. } = event
             && (replaced || !std::io::stdin().is_terminal())
         {
             return Err(ManagerError::SessionEnded(why).into());

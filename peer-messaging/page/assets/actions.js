@@ -66,6 +66,13 @@ async function download(response, name) {
   setTimeout(() => URL.revokeObjectURL(href), 60000);
 }
 
+async function downloadExport(route, form) {
+  const response = await call(route, bodyOf(form));
+  await download(response, 'telegraph.age');
+  form.reset();
+  say(decodeURIComponent(response.headers.get('telegraph-summary').replace(/../g, '%$&')), { form });
+}
+
 async function find(at) {
   hitsBefore = at;
   const { value: query, dataset: { whom } } = $('#query');
@@ -165,11 +172,13 @@ const actions = {
     closeDialog();
     await actions.end();
   },
-  async export(form) {
-    const response = await call('export', bodyOf(form));
-    await download(response, 'telegraph.age');
-    form.reset();
-    say(decodeURIComponent(response.headers.get('telegraph-summary').replace(/../g, '%$&')), { form });
+  export: (form) => downloadExport('export', form),
+  exportOffline: (form) => downloadExport('export-offline', form),
+  async showImport() {
+    await showHere('account');
+    // A remote browser has no such form.
+    $('#import')?.setAttribute('open', '');
+    $('#import input')?.focus();
   },
   async import(form) {
     const [file] = $('input', form).files;

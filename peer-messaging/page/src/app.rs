@@ -169,7 +169,7 @@ pub(super) struct Stage {
     /// Whether a session has ended while this program ran.
     pub(super) has_ended: bool,
     /// Explanation of that end, if the managers have caused it.
-    pub(super) ending: Option<String>,
+    pub(super) ending: Option<Phrase>,
 }
 
 /// Client of a page that is open. Routes that take it answer 423 otherwise.
@@ -352,7 +352,7 @@ impl App {
             if self.current().online.is_some_and(|it| it.ended.is_cancelled()) && turn.is_ok() {
                 let _ = self.leave().await;
                 if let Some(why) = self.current().ending {
-                    return why;
+                    return why.to_string();
                 }
             }
         }

@@ -10,6 +10,7 @@ use peer_messaging::RecoveryCode;
 use serde::Deserialize;
 use telegraph_interface::commands::invitation::{explain, is_link, parse};
 use telegraph_interface::opening::open_profile;
+use telegraph_interface::text::ending::taken_back;
 use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
@@ -31,7 +32,7 @@ const RETRY: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Way {
+enum Way {
     Unlock,
     Register,
     Login,
@@ -257,8 +258,7 @@ async fn resume(
 ) -> Result<(), ClientError> {
     client.unlock(password).await?;
     let resuming = async {
-        let notice =
-            client.internal().take_back(password).await?.map(|why| phrase!("ui-taken-back", why));
+        let notice = client.internal().take_back(password).await?.map(taken_back);
         if client.managers().end_reason().is_some() {
             return Err(ClientError::NotLoggedIn);
         }

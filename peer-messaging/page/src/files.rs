@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io::{self, Cursor, Read};
 use std::path::Path;
+use std::sync::Arc;
 
 use axum::body::Body;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
@@ -13,19 +14,22 @@ use peer_messaging::file::FileError;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use telegraph_interface::commands::Request;
 use telegraph_interface::commands::messages::offer;
 use telegraph_interface::commands::storage::{Export, ExportFormat, Import};
+use telegraph_interface::commands::{Request, perform};
+use telegraph_interface::opening::open_profile;
 use telegraph_interface::picture::{is_displayable, location};
 use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
+use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::internal::local_file::{blocking, failed};
+use telegraph_sdk::password::Password;
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, DuplexStream, duplex};
 use tokio_util::io::{ReaderStream, SyncIoBridge};
 
-use crate::app::Open;
+use crate::app::{App, Open};
 use crate::failure::{Failure, Outcome};
 
 /// Size of buffers, of the longest line of JSON, and of the part in which a picture states its
@@ -50,6 +54,12 @@ struct NewFile {
 
 #[derive(Deserialize)]
 pub(super) struct Archive {
+    passphrase: Secret,
+}
+
+#[derive(Deserialize)]
+pub(super) struct OfflineExport {
+    password: Secret,
     passphrase: Secret,
 }
 
@@ -109,20 +119,42 @@ pub(super) async fn download(Open(online): Open, number: extract::Path<u64>) -> 
     Ok(attachment(content, offer.size_bytes))
 }
 
-/// Answers with the export, and with its summary in a header, in hexadecimal.
 pub(super) async fn export(
     Open(online): Open,
     Json(Archive { passphrase }): Json<Archive>,
 ) -> Outcome<Response> {
-    let folder = scratch(online.client.directory())?;
+    exported(&online.client, passphrase).await
+}
+
+/// Exports without a login, which would end the session of the device that is to import it.
+pub(super) async fn export_offline(
+    extract::State(app): extract::State<Arc<App>>,
+    Json(OfflineExport { password, passphrase }): Json<OfflineExport>,
+) -> Outcome<Response> {
+    let options = app.options.lock().await;
+    if app.is_hosted || app.current().online.is_some() {
+        return Err(Failure::of(phrase!("error-running")));
+    }
+
+    let client = open_profile(options.clone()).await?;
+    client.set_relay(app.present_settings().uses_relay);
+    client.unlock(&Password::new(&password.0)?).await?;
+    let answer = exported(&client, passphrase).await;
+    client.go_offline().await?;
+    answer
+}
+
+/// Answers with the export, and with its summary in a header, in hexadecimal.
+async fn exported(client: &Client, passphrase: Secret) -> Outcome<Response> {
+    let folder = scratch(client.directory())?;
     let path = folder.path().join("telegraph.age");
     let request = Request::Export(Export {
         path: path.clone(),
         format: ExportFormat::Age,
         passphrase: Some(passphrase),
     });
-    let summary =
-        online.perform(request).await?.text().replace(&*path.to_string_lossy(), "telegraph.age");
+    let reply = Box::pin(perform(client, request)).await?;
+    let summary = reply.text().replace(&*path.to_string_lossy(), "telegraph.age");
     let file = File::open(&path).map_err(failed(&path))?;
     let size_bytes = file.metadata().map_err(failed(&path))?.len();
     Ok(([("telegraph-summary", hex::encode(summary))], attachment(file, size_bytes))
@@ -136,6 +168,7 @@ pub(super) async fn import(Open(online): Open, body: Body) -> Outcome<Json<Value
         let mut file = tokio::fs::File::create(&path).await.map_err(failed(&path))?;
         tokio::io::copy_buf(&mut content, &mut file).await.map_err(failed(&path))?;
         let imported = online.perform(Request::Import(Import { path, passphrase })).await?;
+        online.withdraw(&["new-device", "recovered-empty"]);
         Ok(Json(json!({ "message": imported.text() })))
     })
     .await

@@ -62,6 +62,7 @@ pub(super) fn router(app: Arc<App>) -> Router {
         .route("/settings", post(settings::save))
         .route("/file", post(files::send))
         .route("/export", post(files::export))
+        .route("/export-offline", post(files::export_offline))
         .route("/import", post(files::import))
         .route("/focus", post(async |Open(it), Json(Focus { whom })| it.focus(whom)))
         .route("/survey", post(async |Open(it)| it.survey().await))

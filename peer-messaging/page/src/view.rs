@@ -33,7 +33,6 @@ use telegraph_interface::view::online::Online;
 use telegraph_interface::view::timeline::{Position, Timeline};
 
 use crate::app::{App, Open};
-use crate::entry::Way;
 use crate::failure::{Failure, Outcome};
 use crate::invitation::take_over;
 pub(super) use crate::view::gate::returning;
@@ -46,7 +45,7 @@ use crate::visitor::watched::{Place, Watched};
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Parameters {
-    way: Option<Way>,
+    way: Option<gate::Purpose>,
     whom: String,
     /// Number of a message.
     at: Option<u64>,
@@ -55,7 +54,7 @@ pub(super) struct Parameters {
     /// Whether the messages of a user are shown who is not accepted.
     reveal: bool,
     query: String,
-    /// Operator's code and managers' addresses for an invitation link.
+    /// Operator's link or code, and managers' addresses for an invitation link.
     code: String,
     address: String,
     /// Places of the chosen group and skin tone of emoji.

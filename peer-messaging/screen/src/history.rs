@@ -179,10 +179,9 @@ impl History {
             .timeline
             .key_changes_after(index)
             .then(|| wrap(vec![self.timeline.key_change().into()], width.saturating_sub(4)));
-        let below = below
-            .into_iter()
-            .flatten()
-            .map(|it| divider(it.to_string().trim().into(), palette.bad));
+        let style = if self.timeline.is_key_change_signed() { palette.quiet } else { palette.bad };
+        let below =
+            below.into_iter().flatten().map(|it| divider(it.to_string().trim().into(), style));
         let row = |is_content| {
             move |line| Row { number: message.number, is_content, is_last: false, line }
         };

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use peer_messaging::AccountKey;
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
-use telegraph_proto::rest::{self, Base64, Secret};
+use telegraph_proto::rest::{self, Base64, EndReason, Secret};
 use zeroize::Zeroizing;
 
 pub use crate::directory::clock::unix_ms;
@@ -57,7 +57,7 @@ struct Secrets {
     /// Highest number of a statement that may have been signed.
     last_sequence: u64,
     /// Reason why the last session ended, if the managers gave it to this process.
-    end_reason: Option<String>,
+    end_reason: Option<(EndReason, String)>,
 }
 
 impl std::fmt::Debug for Account {
@@ -212,14 +212,14 @@ impl Account {
     ) -> Result<(), SaveError> {
         // A manager that lags may not know a session that was just resumed. The token then lets
         // the next start resume it.
-        let is_unexplained = managers.end_reason().is_some_and(rest::EndReason::may_resume);
-        let forgotten = if is_unexplained { Ok(()) } else { self.set_token(managers, None) };
-        self.secrets().end_reason = Some(why);
+        let reason = managers.end_reason().unwrap_or(EndReason::Other);
+        let forgotten = if reason.may_resume() { Ok(()) } else { self.set_token(managers, None) };
+        self.secrets().end_reason = Some((reason, why));
         forgotten
     }
 
     /// Returns the reason why there is no session, if it ended while this process was running.
-    pub(crate) fn end_reason(&self) -> Option<String> {
+    pub(crate) fn end_reason(&self) -> Option<(EndReason, String)> {
         self.secrets().end_reason.clone()
     }
 

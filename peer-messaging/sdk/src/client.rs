@@ -221,7 +221,9 @@ impl Client {
                     let until_unix_ms = current.map_or(0, |session| session.expires_unix_ms);
                     SessionState::Live { until_unix_ms }
                 }
-                Some(Err(ManagerError::SessionEnded(why))) => SessionState::Over { why },
+                Some(Err(ManagerError::SessionEnded(why))) => {
+                    SessionState::Over { why, reason: self.managers().end_reason() }
+                }
                 Some(Err(error)) => SessionState::Unconfirmed { why: error.to_string() },
                 None => SessionState::Unconfirmed { why: "the server is unreachable".into() },
             };
@@ -242,7 +244,7 @@ impl Client {
         };
         Ok(match (account.token()?, account.end_reason()) {
             (Some(_), None) => SessionState::Unconfirmed { why: "the server was not asked".into() },
-            (_, Some(why)) => SessionState::Over { why },
+            (_, Some((reason, why))) => SessionState::Over { why, reason: Some(reason) },
             (None, None) => SessionState::None,
         })
     }

@@ -25,6 +25,7 @@ pub(crate) use crate::directory::error::LookupError;
 use crate::directory::key_log::KeyLog;
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
+use crate::directory::managers::unavailability::Cause;
 use crate::directory::person::{Person, VerificationError};
 use crate::event::{ClientEvent, EventSender};
 use crate::log_target::LOG;
@@ -159,8 +160,9 @@ impl ManagerDirectory {
 
     /// Asks one manager about a known user. Another key is a first contact again.
     async fn look_again(&self, known: &Person) -> Result<Person, LookupError> {
-        let late =
-            |_| LookupError::Managers(ManagerError::Unavailable("the lookup timed out".into()));
+        let late = |_| {
+            LookupError::Managers(ManagerError::unavailable(Cause::Other, "the lookup timed out"))
+        };
         let limit = self.managers.distance().extend(REFRESH_TIMEOUT);
         let found = timeout(limit, self.query(&known.username)).await.map_err(late)??;
         match found.public_key == known.public_key {

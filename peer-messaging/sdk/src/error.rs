@@ -301,6 +301,7 @@ fn manager_exit_code(error: &ManagerError) -> u8 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::directory::managers::unavailability::Cause;
 
     #[test]
     fn an_error_is_told_with_its_causes_and_none_twice() {
@@ -313,7 +314,7 @@ mod tests {
     #[test]
     fn what_a_script_has_to_tell_apart_has_its_own_code() {
         let managers = |error| ClientError::Managers(error).exit_code();
-        assert_eq!(managers(ManagerError::Unavailable(String::new())), 69);
+        assert_eq!(managers(ManagerError::unavailable(Cause::NoLeader, "")), 69);
         assert_eq!(managers(ManagerError::NotFound(String::new())), 4);
         assert_eq!(managers(ManagerError::NameTaken(String::new())), 5);
         assert_eq!(managers(ManagerError::WrongCredentials(String::new())), 6);

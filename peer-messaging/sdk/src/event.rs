@@ -5,6 +5,7 @@ pub mod keys;
 use std::net::SocketAddr;
 
 use telegraph_proto::account::Username;
+use telegraph_proto::rest::EndReason;
 use tokio::sync::broadcast;
 
 use crate::event::keys::KeyWarning;
@@ -22,6 +23,8 @@ pub enum ClientEvent {
     SessionEnded {
         /// Reason, as text for the user.
         why: String,
+        /// The same as a value.
+        reason: EndReason,
         /// True when the user logged in on another device. This client has then gone offline, so
         /// that messages go to that device.
         replaced: bool,
@@ -36,7 +39,8 @@ pub enum ClientEvent {
         /// Number of managers that should have been asked.
         wanted: usize,
     },
-    /// No manager can be reached. Messages to and from contacts with known addresses still work.
+    /// No manager can be reached, or none has a leader, so others see this user as offline.
+    /// Messages to and from contacts with known addresses still work.
     ManagersAway {
         /// Reason, as text for the user.
         why: String,

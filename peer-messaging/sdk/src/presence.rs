@@ -9,6 +9,7 @@ pub(crate) mod reachability;
 pub(crate) mod relays;
 mod restores;
 mod second_program;
+mod standing;
 
 use std::net::SocketAddr;
 
@@ -21,11 +22,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::directory::watch::KeyWatch;
 use crate::error::ClientError;
+use crate::event::ClientEvent;
 use crate::log_target::LOG;
 use crate::presence::heartbeat::{HeartbeatTask, PresenceContext};
 use crate::presence::port_mapping::{PortMapper, PortMapping};
 use crate::presence::reachability::{Reachability, is_behind_router};
 use crate::presence::relays::{Outlook, PassKeeper};
+use crate::presence::standing::Standing;
 
 /// Lease and announced address of one messenger.
 ///
@@ -41,6 +44,7 @@ pub(crate) struct Presence {
     task: JoinHandle<()>,
     mapper: PortMapper,
     outlook: watch::Receiver<Outlook>,
+    standing: watch::Receiver<Standing>,
     /// Whether the user has said at which address others reach this client.
     is_advertised: bool,
 }
@@ -73,10 +77,11 @@ impl Presence {
             is_read = read == Ok(true);
         }
         let (stop, outlook) = (CancellationToken::new(), pass.outlook.subscribe());
+        let standing = heartbeat.standing.subscribe();
         let beats = Box::pin(heartbeat.run(stop.clone()));
         let renewals = select(Box::pin(pass.run(address.clone())), Box::pin(keys.run(is_read)));
         let task = tokio::spawn(async move { drop(select(beats, renewals).await) });
-        Ok(Self { address, stop, replaced, task, mapper, outlook, is_advertised })
+        Ok(Self { address, stop, replaced, task, mapper, outlook, standing, is_advertised })
     }
 
     /// Returns how others reach a visible client with these homes.
@@ -97,6 +102,11 @@ impl Presence {
     /// Returns the announced address, or `None` while no address is known that others could use.
     pub(crate) fn address(&self) -> Option<SocketAddr> {
         *self.address.borrow()
+    }
+
+    /// Returns why others cannot find this client now, unless its session is over.
+    pub(crate) fn problem(&self) -> Option<ClientEvent> {
+        self.standing.borrow().problem().filter(|_| !self.task.is_finished())
     }
 
     pub(crate) fn port_mapping(&self) -> PortMapping {

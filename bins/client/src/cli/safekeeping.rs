@@ -18,8 +18,8 @@ pub(crate) enum Safekeeping {
     Recover(Recovery),
     /// Writes your history to a file: encrypted, or as JSON Lines or HTML.
     ///
-    /// Requests, drafts, disappearing messages and the account's key are left out. To move to
-    /// another machine, see `backup`.
+    /// Requests, drafts, disappearing messages and the account's key are left out. It needs no
+    /// session, so it also works after your login on a new device.
     Export {
         #[command(flatten)]
         archive: Archive,

@@ -81,9 +81,12 @@ pub(super) async fn login(
     global: &Global,
     options: Options,
     username: Option<&str>,
+    invitation: Option<&str>,
 ) -> Result<u8, CommandError> {
     let is_new_device = !Profile::has_account(&options.profile);
     let username = username.map(parse_name).transpose()?;
+    let link = invitation.map(parse).transpose()?;
+    let options = locate(link.as_ref(), options).await?;
     let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
     let password = password(global.password_file.as_deref())?;

@@ -15,10 +15,11 @@ use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_page::browsers::Browsers;
 use telegraph_proto::account::Username;
+use telegraph_proto::diagnosis::OTHER_AUTHORITY;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::client::recovery::KeyChoice;
 use telegraph_sdk::error::ClientError;
-use telegraph_sdk::internal::exit_code::CONFLICT;
+use telegraph_sdk::internal::exit_code::{AUTHENTICATION, CONFLICT};
 use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::Options;
@@ -61,6 +62,7 @@ pub(super) async fn recover(
     let options = locate(link.as_ref(), options).await?;
     let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
+    check_server(&client).await?;
 
     let code = secrets::recovery_code(arguments.code_file.as_deref())?;
     let choice = arguments.new.key_choice();
@@ -81,6 +83,18 @@ pub(super) async fn recover(
         output::note(&t!("recovered-empty"));
     }
     Ok(0)
+}
+
+/// Fails before the first prompt if the server cannot be used. The command that is kept with a
+/// recovery code names a fingerprint, which a change of the authority outdates.
+async fn check_server(client: &Client) -> Result<(), CommandError> {
+    let Err(error) = client.managers().cluster().await else { return Ok(()) };
+    Err(match error {
+        ManagerError::Untrusted { address, reason } if reason == OTHER_AUTHORITY => {
+            CommandError::new(AUTHENTICATION, phrase!("error-recover-authority", address))
+        }
+        other => ClientError::from(other).into(),
+    })
 }
 
 async fn change_through(
@@ -130,7 +144,7 @@ async fn reset(
 ) -> Result<(), CommandError> {
     let recovered = client.recover_with(username, code, password, choice).await;
     if let Err(ClientError::Managers(error)) = &recovered
-        && !matches!(error, ManagerError::Refused { .. })
+        && may_have_happened(error)
     {
         output::note(&t!("recover-again"));
     }
@@ -157,4 +171,16 @@ async fn reset(
     // Up to here, the same command with the old code finishes an interrupted one.
     client.finish_recovery()?;
     Ok(login.inspect_err(|_| output::note(&t!("recover-login")))?)
+}
+
+/// Returns `true` unless a recovery that fails in this way has certainly changed nothing. A refusal
+/// of the code or of a number may be the answer to a request that was sent again.
+fn may_have_happened(error: &ManagerError) -> bool {
+    !matches!(
+        error,
+        ManagerError::Refused { .. }
+            | ManagerError::Unavailable(_)
+            | ManagerError::Untrusted { .. }
+            | ManagerError::WrongCluster { .. }
+    )
 }

@@ -25,7 +25,7 @@ async fn a_new_machine_restores_the_account_and_the_old_one_is_told() {
     new.login(Some(&name("alice")), &password(PASSWORD)).await.unwrap();
     assert_eq!(account_id(&new).await, account_id(&old).await);
     let event = tokio::time::timeout(crate::harness::TIMEOUT, told.recv()).await;
-    let ClientEvent::SessionEnded { why, replaced: true } = event.unwrap().unwrap() else {
+    let ClientEvent::SessionEnded { why, replaced: true, .. } = event.unwrap().unwrap() else {
         panic!("not told")
     };
     assert!(!why.is_empty());

@@ -151,7 +151,7 @@ async fn whoami_says_what_the_managers_say_of_the_session() {
     let laptop = Options { device_name, ..site.options("elsewhere") };
     let laptop = Client::open(laptop).unwrap();
     laptop.login(Some(&name("alice")), &password(PASSWORD)).await.unwrap();
-    let SessionState::Over { why } = state(&alice).await else { panic!("not over") };
+    let SessionState::Over { why, .. } = state(&alice).await else { panic!("not over") };
     assert!(why.contains("replaced by a newer login on another device, the laptop"), "{why}");
     assert!(alice.managers().end_reason().unwrap().is_replaced());
     assert!(!alice.whoami_confirmed().await.unwrap().logged_in);

@@ -42,8 +42,8 @@ async fn a_new_key_keeps_history_and_archives_and_the_contact_sees_a_line() {
     bob.ok("send alice after");
     assert_eq!(at_alice.until("contact-rekeyed")["with"], "bob");
     assert!(comes_true(|| alice.history().len() == 2));
-    alice.says_once("read bob", "; earlier messages may be someone else's");
-    alice.says_once("read --language es", "bob tiene una clave nueva desde el ");
+    alice.says_once("read bob", ", as can happen with a new password. You can go on");
+    alice.says_once("read --language es", "bob tiene una llave nueva desde el ");
     let listed = alice.ok("contacts")["contacts"].take();
     assert_eq!(listed[0]["account_id"], bob.ok("whoami")["account_id"]);
     assert!(listed[0]["new_key_since_unix_ms"].is_u64() && listed[1].is_null(), "{listed}");

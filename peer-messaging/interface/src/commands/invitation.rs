@@ -6,7 +6,7 @@ use peer_messaging::{Correspondent, MessengerError};
 use raft_core_base::input::pasted::Pasted;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
-use telegraph_sdk::client::invitation::ClusterLink;
+use telegraph_sdk::client::invitation::{ClusterLink, Invitation};
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::managers::error::ManagerError;
 
@@ -25,7 +25,7 @@ entries!(
     #[traits(queue = Queue::Managers)]
     async fn Invite(
         client: &Client,
-        /// Code from the server's operator, where one is needed.
+        /// Link or code from the server's operator, where one is needed.
         #[arg(long, value_name = "CODE")]
         invitation: Option<String>,
         /// Address at which your friend reaches the server, if not yours. May be repeated.
@@ -33,7 +33,7 @@ entries!(
         #[serde(default)]
         address: Vec<String>,
     ) -> OneOf<InvitationLink> {
-        let it = client.invite(invitation.map(Secret), &address).await?;
+        let it = invite(client, &invitation.unwrap_or_default(), &address).await?;
         let (link, managers) = (it.to_string(), it.managers().to_vec());
         let open = client.is_registration_open();
         Ok(InvitationLink { link, managers, local: it.is_local(), open }.into())
@@ -54,6 +54,24 @@ entries!(
         format!("{code}\n{warning}{note}{advice}\n\ntelegraph web {link}")
     }
 );
+
+/// Makes a link to this user. `given` is the operator's link or code, and may be empty.
+pub async fn invite(
+    client: &Client,
+    given: &str,
+    addresses: &[String],
+) -> Result<Invitation, ClientError> {
+    if !is_link(given) {
+        return client.invite(Some(Secret(given.into())), addresses).await;
+    }
+
+    let link = parse(given).map_err(|error| refusal(error.phrase))?;
+    // For a profile with an account, this only compares the clusters.
+    if Box::pin(link.locate(client.options().clone())).await.is_err() {
+        return Err(refusal(phrase!("error-code-foreign")));
+    }
+    client.invite(link.code().cloned(), addresses).await
+}
 
 /// Returns `true` if a text is meant as a link, whole or not, rather than as a name or a code.
 pub fn is_link(text: &str) -> bool {

@@ -17,8 +17,9 @@ use crate::response::command_error::CommandError;
 use crate::response::reach::{Reach, needs_remedy};
 use crate::response::row::{MessageRow, Progress, is_request};
 use crate::response::{keys, obstacles};
+use crate::text::ending;
 use crate::text::escape::for_terminal;
-use crate::text::language::{Phrase, t};
+use crate::text::language::{Phrase, phrase, t};
 use crate::text::time::{date_and_clock, localized, precise};
 
 entries!(
@@ -53,6 +54,7 @@ entries!(
         };
         let mut warnings = keys::warnings(client, &messenger).await;
         warnings.extend(obstacles::of_session(&who.session));
+        warnings.extend(obstacles::of_presence(client).await);
         warnings.extend(obstacles::of_machine(&messenger));
         Ok(Status {
             store_error,
@@ -313,7 +315,9 @@ fn session(state: &SessionState) -> String {
         SessionState::Live { until_unix_ms } => {
             t!("session-live", until = date_and_clock(*until_unix_ms))
         }
-        SessionState::Over { why } => t!("session-over", why),
+        SessionState::Over { why, reason } => {
+            ending::with_reason(phrase!("session-over", why), *reason).to_string()
+        }
         SessionState::Unconfirmed { why } => t!("session-unconfirmed", why),
     }
 }

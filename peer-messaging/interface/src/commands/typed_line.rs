@@ -19,6 +19,32 @@ use crate::text::time::parse_duration;
 /// Number of messages that `/read` shows.
 const READ_LIMIT: u32 = 10;
 
+/// Commands of `telegraph` that cannot be typed after a slash. Most ask for a secret, or need the
+/// profile for themselves.
+const COMMAND_LINE_ONLY: [&str; 21] = [
+    "backup",
+    "browsers",
+    "chat",
+    "completions",
+    "config",
+    "delete-account",
+    "events",
+    "export",
+    "import",
+    "login",
+    "man",
+    "passwd",
+    "recover",
+    "register",
+    "rest-body",
+    "restore",
+    "run",
+    "schema",
+    "send",
+    "sessions",
+    "web",
+];
+
 /// A typed line.
 #[derive(Debug, PartialEq)]
 pub enum TypedLine<'a> {
@@ -89,6 +115,7 @@ impl<'a> TypedLine<'a> {
                 Self::Perform(Edit { message, text: text.into(), markdown: false }.into())
             }
             ("reply" | "edit", ..) => Self::Invalid(t!("typed-about", name)),
+            _ if COMMAND_LINE_ONLY.contains(&name) => Self::Invalid(t!("typed-elsewhere", name)),
             _ => parse_request(name, rest.unwrap_or_default())
                 .map_or_else(Self::Invalid, Self::Perform),
         }

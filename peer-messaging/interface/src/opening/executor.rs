@@ -27,7 +27,7 @@ use crate::output;
 use crate::response::command_error::CommandError;
 use crate::response::obstacles;
 use crate::socket::control::{self, ControlError, ControlServer};
-use crate::text::event_text::describe;
+use crate::text::event_text::{describe, merge_restore};
 use crate::text::language::{Phrase, phrase, t};
 
 /// Time for which a command without `run` stays to deliver what it has caused. The rest waits in
@@ -88,6 +88,8 @@ impl Drop for Warnings {
             }
             all.push(describe(&event).1);
         }
+        merge_restore(&mut all);
+
         let mut shown = HashSet::new();
         for text in all.iter().map(Phrase::to_string).filter(|it| shown.insert(it.clone())) {
             output::note(&text);

@@ -27,7 +27,11 @@ pub async fn warnings(client: &Client, messenger: &Messenger) -> Vec<Phrase> {
 
 /// Returns `true` if a warning cannot be dismissed while it holds.
 pub fn is_lasting(warning: &Phrase) -> bool {
-    warning.code.starts_with("key-") && ![WEAK_CODE, "key-restarted"].contains(&&*warning.code)
+    match &*warning.code {
+        WEAK_CODE | "key-restarted" => false,
+        "managers-away" | "not-announced" => true,
+        code => code.starts_with("key-"),
+    }
 }
 
 /// Describes a contact's own change of key.
@@ -96,7 +100,7 @@ mod tests {
     #[test]
     fn the_day_of_a_new_key_is_written_out() {
         let phrase = rekeyed("bob", 1_777_809_600_000);
-        assert!(phrase.english().contains(" May 2026; earlier messages"));
-        assert!(Language::Spanish.text(&phrase).unwrap().contains(" de mayo de 2026; "));
+        assert!(phrase.english().contains(" May 2026, as "));
+        assert!(Language::Spanish.text(&phrase).unwrap().contains(" de mayo de 2026, como "));
     }
 }

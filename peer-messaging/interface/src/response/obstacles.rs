@@ -1,10 +1,13 @@
-//! Warnings about this machine's clock and network, and about the session.
+//! Warnings about this machine's clock and network, the session, and the managers' service.
 
 use peer_messaging::Messenger;
 use peer_messaging::reach::Proxy;
+use telegraph_sdk::client::Client;
 use telegraph_sdk::session::SessionState;
 
 use crate::response::reach::proxy_note;
+use crate::text::ending::with_reason;
+use crate::text::event_text::describe;
 use crate::text::language::{Phrase, phrase};
 
 const DAY_MS: u64 = 86_400_000;
@@ -17,6 +20,11 @@ pub fn of_machine(messenger: &Messenger) -> Vec<Phrase> {
     messenger.clock_jump_ms().map(of_clock).into_iter().chain(proxy).collect()
 }
 
+/// Returns the warning while a running client is not online for others.
+pub(crate) async fn of_presence(client: &Client) -> Option<Phrase> {
+    client.internal().presence_problem().await.map(|it| describe(&it).1)
+}
+
 pub(crate) fn of_clock(jump_ms: i64) -> Phrase {
     let count = (jump_ms.unsigned_abs() + DAY_MS / 2) / DAY_MS;
     phrase!("clock-jump", count, ahead = jump_ms > 0)
@@ -25,7 +33,9 @@ pub(crate) fn of_clock(jump_ms: i64) -> Phrase {
 pub(crate) fn of_session(state: &SessionState) -> Option<Phrase> {
     match state {
         SessionState::None => Some(phrase!("session-missing")),
-        SessionState::Over { why } => Some(phrase!("session-over", why)),
+        SessionState::Over { why, reason } => {
+            Some(with_reason(phrase!("session-over", why), *reason))
+        }
         SessionState::Live { .. } | SessionState::Unconfirmed { .. } => None,
     }
 }

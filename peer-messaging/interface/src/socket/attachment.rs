@@ -21,7 +21,7 @@ use crate::response::command_error::CommandError;
 use crate::socket::control::{ControlError, send_request};
 use crate::socket::lines::{MAX_RESPONSE_BYTES, read_lines, write_line};
 use crate::socket::viewer::{GREETING, Notice};
-use crate::text::language::{phrase, t};
+use crate::text::language::{Phrase, phrase};
 use crate::view::online::{ARRIVALS, Arrival};
 use crate::view::query::Query;
 
@@ -65,7 +65,8 @@ struct Connection {
 }
 
 impl Absence {
-    pub(super) fn of_session(detail: Option<String>) -> Self {
+    pub(super) fn of_session(ending: Option<Phrase>) -> Self {
+        let detail = ending.map(|it| it.to_string());
         Self { error: CommandError::new(AUTHENTICATION, phrase!("error-chat-ended")), detail }
     }
 
@@ -211,9 +212,7 @@ impl Connection {
 
     async fn next(&mut self) -> Result<Notice, Absence> {
         match timeout(SILENCE, self.notices.next()).await {
-            Ok(Some(Notice::Ended(why))) => {
-                Err(Absence::of_session(why.map(|why| t!("ui-ended-because", why))))
-            }
+            Ok(Some(Notice::Ended(why))) => Err(Absence::of_session(why)),
             Ok(notice) => notice.ok_or_else(Absence::gone),
             Err(_) => Err(Absence::silent()),
         }

@@ -17,13 +17,14 @@ use tokio_util::sync::CancellationToken;
 
 use crate::response::command_error::CommandError;
 use crate::socket::lines::{MAX_REQUEST_BYTES, read_lines, write_line};
-use crate::text::escape::on_one_line;
+use crate::text::ending;
+use crate::text::language::Phrase;
 use crate::view::online::{Arrival, Online};
 use crate::view::query::Query;
 
 /// First line of a screen. Raise the number when a query, an answer or a notice changes: a program
 /// with another number, or with none, refuses the line as an unknown request.
-pub(super) const GREETING: &[u8] = b"{\"view\":1}\n";
+pub(super) const GREETING: &[u8] = b"{\"view\":2}\n";
 /// Longest pause between two notices.
 const HEARTBEAT: Duration = Duration::from_secs(2);
 /// Time limit for the last notice, which a suspended screen does not read.
@@ -40,8 +41,8 @@ pub(super) enum Notice {
     Changed,
     Arrival(Box<Arrival>),
     Alive,
-    /// End of the session, with the managers' reason.
-    Ended(Option<String>),
+    /// End of the session, with its explanation if the managers have caused it.
+    Ended(Option<Phrase>),
 }
 
 /// Serves a screen that has greeted, until either side ends.
@@ -63,7 +64,7 @@ pub(super) async fn serve(
         outcome.transpose()?;
     }
     let why = match client.whoami().await.map(|it| it.session) {
-        Ok(SessionState::Over { why }) => Some(on_one_line(&why)),
+        Ok(SessionState::Over { why, reason }) => Some(ending::explain(reason, &why)),
         Ok(SessionState::None) => None,
         _ => return Ok(()),
     };

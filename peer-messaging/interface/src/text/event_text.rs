@@ -6,20 +6,24 @@ use telegraph_sdk::event::ClientEvent;
 use telegraph_sdk::keys::KeyWarning;
 use telegraph_sdk::managers::error::LOST_BY_RESTORE;
 
+use crate::text::ending::with_reason;
 use crate::text::language::{Phrase, phrase};
+
+/// Codes of the warnings after a restore, the gravest first. Each says all that the next one does.
+const OF_RESTORE: [&str; 3] = ["secrets-restored", "managers-restored", "key-restarted"];
 
 /// Returns the name of an event in `--json`, and its text.
 pub fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
     match event {
         ClientEvent::SessionEnded { why, .. } if why == LOST_BY_RESTORE => {
-            ("session-ended", ending(why))
+            ("session-ended", phrase!("error-lost-by-restore", why))
         }
         ClientEvent::SecretsRestored => ("secrets-restored", phrase!("secrets-restored")),
-        ClientEvent::SessionEnded { why, replaced: true } => {
-            ("session-ended", phrase!("session-replaced", why))
+        ClientEvent::SessionEnded { why, reason, replaced: true } => {
+            ("session-ended", with_reason(phrase!("session-replaced", why), Some(*reason)))
         }
-        ClientEvent::SessionEnded { why, replaced: false } => {
-            ("session-ended", phrase!("session-ended", why))
+        ClientEvent::SessionEnded { why, reason, replaced: false } => {
+            ("session-ended", with_reason(phrase!("session-ended", why), Some(*reason)))
         }
         ClientEvent::ManagersAway { why } => ("managers-away", phrase!("managers-away", why)),
         ClientEvent::FewCompared { username, compared, wanted } => {
@@ -46,12 +50,11 @@ pub fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
     }
 }
 
-/// Explains the managers' reason for the end of a session, with the next step.
-pub(crate) fn ending(why: &str) -> Phrase {
-    match why {
-        LOST_BY_RESTORE => phrase!("error-lost-by-restore", why),
-        _ => phrase!("ui-ended-because", why),
-    }
+/// Keeps only the gravest of the warnings that one restore of the managers causes.
+pub(crate) fn merge_restore(warnings: &mut Vec<Phrase>) {
+    let rank = |warning: &Phrase| OF_RESTORE.iter().position(|code| *code == warning.code);
+    let gravest = warnings.iter().filter_map(rank).min();
+    warnings.retain(|it| rank(it).is_none() || rank(it) == gravest);
 }
 
 pub(crate) fn key_warning(warning: &KeyWarning) -> (&'static str, Phrase) {

@@ -1,8 +1,11 @@
 //! Texts for people, in English or Spanish. The catalogues are `locales/*.ftl`.
+//!
+//! The SDK and the managers explain themselves in English. An argument with such an explanation
+//! needs a [translation](Phrase::translating), or the Spanish text must leave it out.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::{LazyLock, PoisonError, RwLock};
+use std::{fmt, io};
 
 use fluent_bundle::concurrent::FluentBundle;
 use fluent_bundle::{FluentArgs, FluentResource, FluentValue};
@@ -26,7 +29,7 @@ pub enum Language {
 pub struct Phrase {
     /// Stable name of the text.
     pub code: String,
-    /// Values that the text contains.
+    /// Values that the text contains. Names with a dot only serve to translate another value.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub arguments: BTreeMap<String, String>,
 }
@@ -88,15 +91,48 @@ impl Language {
         let catalogue = if self == Self::English { &*ENGLISH } else { &*SPANISH };
         let arguments = phrase.arguments.iter().map(|(name, value)| match name.as_str() {
             "count" => (name, FluentValue::try_number(value)),
+            "why" | "detail" | "reason" | "error" | "source" => {
+                let translated = phrase.translation(name).and_then(|it| self.text(&it));
+                (name, translated.unwrap_or_else(|| self.with_system_error(value)).into())
+            }
             _ => (name, value.into()),
         });
         let (pattern, mut errors) = (catalogue.get_message(&phrase.code)?.value()?, Vec::new());
         let arguments = FluentArgs::from_iter(arguments);
         Some(catalogue.format_pattern(pattern, Some(&arguments), &mut errors).into_owned())
     }
+
+    /// Translates an error of the operating system within an explanation, if it is a common one.
+    fn with_system_error(self, text: &str) -> String {
+        let translate = || {
+            let (_, rest) = text.split_once("(os error ")?;
+            let error = io::Error::from_raw_os_error(rest.split_once(')')?.0.parse().ok()?);
+            let translated = self.text(&phrase!(format!("why-system-{:?}", error.kind())))?;
+            Some(text.replace(&error.to_string(), &translated))
+        };
+        translate().unwrap_or_else(|| text.to_owned())
+    }
 }
 
 impl Phrase {
+    /// Gives the English explanation in the argument `name` a translation. A language whose
+    /// catalogue has that text shows it in place of the argument, which programs still get.
+    #[must_use]
+    pub(crate) fn translating(mut self, name: &str, translation: Self) -> Self {
+        let parts = translation.arguments.into_iter().chain([("code".into(), translation.code)]);
+        self.arguments.extend(parts.map(|(part, value)| (format!("{name}.{part}"), value)));
+        self
+    }
+
+    fn translation(&self, name: &str) -> Option<Self> {
+        let prefix = format!("{name}.");
+        let parts = self.arguments.iter().filter_map(|(key, value)| {
+            Some((key.strip_prefix(&prefix)?.to_owned(), value.clone()))
+        });
+        let mut arguments = BTreeMap::from_iter(parts);
+        Some(Self { code: arguments.remove("code")?, arguments })
+    }
+
     pub(crate) fn english(&self) -> String {
         Language::English.text(self).unwrap_or_else(|| self.code.clone())
     }
@@ -160,7 +196,7 @@ mod tests {
             };
             for language in [Language::English, Language::Spanish] {
                 let is_in_sources = language == Language::English
-                    && (code.starts_with("error-") || code.starts_with("help-"));
+                    && ["error-", "help-", "why-"].iter().any(|it| code.starts_with(it));
                 let text = language.text(&phrase);
                 assert!(
                     is_in_sources || text.is_some_and(|text| !text.contains("{$")),
@@ -170,5 +206,50 @@ mod tests {
             count += 1;
         }
         assert!(count > 150, "{count} texts were found");
+    }
+
+    const SPANISH: &str = include_str!("../../locales/es.ftl");
+
+    #[test]
+    fn a_key_is_never_called_by_a_spanish_word_for_a_password() {
+        let lines = SPANISH.lines().filter(|it| it.to_lowercase().contains("clave"));
+        assert_eq!(Vec::from_iter(lines), [""; 0], "a key is a llave");
+    }
+
+    /// Texts whose explanation has a translation, or is in the reader's language already.
+    const TRANSLATED: &str = "error-unavailable page-error-unavailable error-untrusted \
+        page-error-untrusted error-refused session-over session-replaced session-ended \
+        ui-ended-because page-ui-ended-because ui-moved page-ui-moved ui-taken-back store-waiting \
+        start-waiting ending-because error-offline sent-no-way ui-stored-refused \
+        ui-stored-unchecked error-config-value error-value-because source";
+    /// Texts whose explanation comes from the operating system or a library, or is for programmers.
+    const QUOTED: &str = "error-output error-file error-listen error-disk error-stdout \
+        error-config error-ca input-failed no-socket error-file-io error-page-port \
+        error-remote-port error-push-key error-request error-internal";
+
+    #[test]
+    fn only_known_spanish_texts_show_an_explanation() {
+        let known = Vec::from_iter(TRANSLATED.split(' ').chain(QUOTED.split(' ')));
+        let mut code = "";
+        for line in SPANISH.lines() {
+            if !line.starts_with(' ') {
+                code = line.split(' ').next().unwrap();
+            }
+            let explanations = ["$why", "$detail", "$reason", "$error", "$source"];
+            let has_explanation = explanations.iter().any(|it| line.contains(it));
+            assert!(!has_explanation || known.contains(&code), "{code} may show English");
+        }
+    }
+
+    #[test]
+    fn an_explanation_is_translated_at_any_depth_and_stays_for_programs() {
+        let why = io::Error::from_raw_os_error(13);
+        let disk = phrase!("error-disk", why);
+        let phrase = phrase!("store-waiting", why = "no disk").translating("why", disk);
+
+        assert_eq!(phrase.arguments["why"], "no disk");
+        assert!(phrase.english().starts_with("no disk. "));
+        let spanish = Language::Spanish.text(&phrase).unwrap();
+        assert!(spanish.contains("almacén de mensajes (falta el permiso)"), "{spanish}");
     }
 }

@@ -27,10 +27,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::commands::{Request, Response, perform};
+use crate::response::command_error::CommandError;
 use crate::response::row::{ConversationRow, MessageRow, is_unread};
 use crate::response::{keys, obstacles, reach};
-use crate::text::escape::on_one_line;
-use crate::text::event_text::{describe, ending};
+use crate::text::ending;
+use crate::text::event_text::{describe, merge_restore};
 use crate::text::language::{Phrase, phrase};
 use crate::view::journal;
 use crate::view::online::availability::{Availability, INTERVAL, Outage, Survey};
@@ -77,14 +78,33 @@ pub struct Arrival {
 #[derive(Debug, Default)]
 struct State {
     survey: Survey,
-    /// Reason that the managers gave for the end of the session.
-    end_reason: Option<String>,
+    /// Explanation of the end of the session, if the managers have caused it.
+    ending: Option<Phrase>,
     /// User whose conversation is open, for each viewer.
     focus: BTreeMap<String, String>,
     typing_until: HashMap<String, Instant>,
     /// Newest warning of each kind.
     warnings: BTreeMap<&'static str, Phrase>,
     key_warnings: Vec<Phrase>,
+    /// Reason why others cannot find this client now.
+    presence_problem: Option<Phrase>,
+    /// Whether a restore of the managers was reported, which explains their new key log.
+    has_met_restore: bool,
+}
+
+impl State {
+    /// Returns one warning for each event.
+    fn warnings_to_show(&self) -> Vec<Phrase> {
+        let mut all = self.key_warnings.clone();
+        // The banner of an outage says the same.
+        all.extend(self.presence_problem.clone().filter(|_| self.survey.outage.is_none()));
+        all.extend(self.warnings.values().cloned());
+
+        merge_restore(&mut all);
+        // The new key log may be noticed only after the user has closed the restore's banner.
+        all.retain(|it| !(self.has_met_restore && it.code == "key-restarted"));
+        all
+    }
 }
 
 impl Online {
@@ -124,13 +144,14 @@ impl Online {
                 () = this.keep_surveying() => {}
                 () = this.watch_reach() => {}
                 () = this.watch_keys() => {}
+                () = this.watch_presence() => {}
                 () = this.messenger.ended() => {}
                 () = this.stopping.cancelled() => {}
             }
             this.client.managers().internal().watch_for_display(&[]);
-            if let Ok(SessionState::Over { why }) = this.client.whoami().await.map(|it| it.session)
-            {
-                this.state().end_reason = Some(on_one_line(&why));
+            let session = this.client.whoami().await.map(|it| it.session);
+            if let Ok(SessionState::Over { why, reason }) = session {
+                this.state().ending = Some(ending::explain(reason, &why));
             }
             this.ended.cancel();
         });
@@ -184,20 +205,26 @@ impl Online {
         self.state().typing_until.contains_key(who)
     }
 
+    /// Returns `true` while others cannot find this client.
+    pub fn is_unserved(&self) -> bool {
+        self.state().presence_problem.is_some()
+    }
+
+    /// Returns the warnings that stand beside the [`Online::outage`].
     pub fn warnings(&self) -> Vec<Phrase> {
-        let mut all = self.state().key_warnings.clone();
-        all.extend(self.state().warnings.values().cloned());
+        let mut all = self.state().warnings_to_show();
         if let StoreHealth::Waiting(why) | StoreHealth::Failed(why) =
-            &*self.messenger.store_health().borrow()
+            self.messenger.store_health().borrow().clone()
         {
-            all.push(phrase!("store-waiting", why));
+            let waiting = phrase!("store-waiting", why);
+            all.push(waiting.translating("why", CommandError::from(ClientError::from(why)).phrase));
         }
         all
     }
 
     /// Explains why the managers have ended the session. This names a device that replaced it.
-    pub fn ending(&self) -> Option<String> {
-        self.state().end_reason.as_deref().map(|why| ending(why).to_string())
+    pub fn ending(&self) -> Option<Phrase> {
+        self.state().ending.clone()
     }
 
     pub fn notify(&self, notice: Phrase) {
@@ -207,6 +234,12 @@ impl Online {
     /// Shows a warning in place of the last one of its kind.
     pub fn warn(&self, kind: &'static str, warning: Phrase) {
         self.state().warnings.insert(kind, warning);
+        self.changes.send_replace(());
+    }
+
+    /// Removes the warnings with these codes, whose advice was followed.
+    pub fn withdraw(&self, codes: &[&str]) {
+        self.state().warnings.retain(|_, it| !codes.contains(&&*it.code));
         self.changes.send_replace(());
     }
 
@@ -316,6 +349,18 @@ impl Online {
         }
     }
 
+    /// Polls whether the managers keep this client online, because no event reports a lease's end.
+    async fn watch_presence(&self) {
+        loop {
+            let now = obstacles::of_presence(&self.client).await;
+            let last = std::mem::replace(&mut self.state().presence_problem, now.clone());
+            if now != last {
+                self.changes.send_replace(());
+            }
+            tokio::time::sleep(WARNING_INTERVAL).await;
+        }
+    }
+
     /// Records events until the session ends.
     async fn follow(&self, mut client_events: broadcast::Receiver<ClientEvent>, cursor: u64) {
         let (mut events, mut health) = (self.messenger.events(), self.messenger.store_health());
@@ -388,13 +433,21 @@ impl Online {
 
     fn record_client_event(&self, event: &ClientEvent) {
         match event {
-            ClientEvent::ManagersAway { .. } | ClientEvent::ManagersBack => {
-                self.survey_wanted.notify_one()
+            ClientEvent::ManagersAway { .. } => self.survey_wanted.notify_one(),
+            ClientEvent::ManagersBack => {
+                self.state().presence_problem = None;
+                self.survey_wanted.notify_one();
+            }
+            ClientEvent::ManagersRestored | ClientEvent::SecretsRestored => {
+                let mut state = self.state();
+                state.has_met_restore = true;
+                state.warnings.extend([describe(event)]);
             }
             ClientEvent::AddressChanged { .. } | ClientEvent::AddressRestored { .. } => {
                 self.state().warnings.remove("no-address");
             }
-            ClientEvent::KeyWarning(_) => {}
+            // Both are polled, so that their warnings end.
+            ClientEvent::KeyWarning(_) | ClientEvent::NotAnnounced { .. } => {}
             // The conversation has a warning of its own, which ends with the confirmation.
             ClientEvent::FewCompared { .. } if self.client.managers().roster().is_some() => {}
             other => self.state().warnings.extend([describe(other)]),

@@ -141,6 +141,11 @@ impl Timeline {
             && self.messages.get(index + 1).map_or(!self.has_newer, |next| !next.former_key)
     }
 
+    /// Returns `true` if the former key has signed the change, as it does with a new password.
+    pub fn is_key_change_signed(&self) -> bool {
+        self.conversation.new_key_since_unix_ms.is_some()
+    }
+
     /// Returns the line that follows that message.
     pub fn key_change(&self) -> String {
         match self.conversation.new_key_since_unix_ms {

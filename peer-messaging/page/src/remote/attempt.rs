@@ -136,7 +136,7 @@ pub(super) async fn check_running(
     let why = match check_profile(online.clone(), password).await {
         // This waits only briefly, because people must get to their messages during an outage.
         Ok(access) => match online.client.whoami_confirmed().await?.session {
-            SessionState::Over { why } => why,
+            SessionState::Over { why, .. } => why,
             // A new password ends every session but the one that has set it. That may be this
             // one, if the profile is a copy from before the change.
             SessionState::Live { .. } if online.client.internal().doubts_password().await? => {

@@ -36,7 +36,9 @@ pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Piece
             @for (index, row) in timeline.messages.iter().enumerate() {
                 (message::render(row, timeline, query))
                 @if timeline.key_changes_after(index) {
-                    li #key-change .divider.bad { (timeline.key_change()) }
+                    li #key-change .divider.bad[!timeline.is_key_change_signed()] {
+                        (timeline.key_change())
+                    }
                 }
             }
         }

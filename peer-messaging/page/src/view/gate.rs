@@ -1,46 +1,56 @@
 //! Forms in front of the conversations.
 
 use maud::{Html, html};
+use serde::Deserialize;
 use serde_json::json;
+use telegraph_interface::text::ending::MOVED;
 use telegraph_interface::text::language::{Language, t};
 use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::internal::profile::Profile;
 use telegraph_sdk::options::Options;
 
 use crate::app::{App, Stage};
-use crate::entry::Way;
+use crate::failure::wording;
 use crate::view::widgets::{field, new_secret, submit, switch};
 
-pub(super) fn form(app: &App, stage: &Stage, options: &Options, way: Option<Way>) -> Html {
+/// What a form is for. All but the export are ways into the page.
+#[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Purpose {
+    Unlock,
+    Register,
+    Login,
+    Recover,
+    Export,
+}
+
+pub(super) fn form(app: &App, stage: &Stage, options: &Options, chosen: Option<Purpose>) -> Html {
+    use Purpose::{Export, Login, Recover, Register, Unlock};
+
     let link = app.invitation();
     let owner = Profile::settings_of(&options.profile).and_then(|it| it.username);
-    let ways: &[Way] = match (&owner, &stage.online) {
-        _ if app.is_hosted => &[Way::Unlock],
-        (None, _) => &[Way::Register, Way::Login, Way::Recover],
-        (_, None) => &[Way::Unlock, Way::Login, Way::Recover],
-        _ => &[Way::Unlock, Way::Recover],
+    let has_moved = stage.ending.as_ref().is_some_and(|it| it.code == MOVED);
+    let offered: &[Purpose] = match (&owner, &stage.online) {
+        _ if app.is_hosted => &[Unlock],
+        (None, _) => &[Register, Login, Recover],
+        // A login here would end the session of the device that waits for the export.
+        (_, None) if has_moved => &[Export, Unlock, Login, Recover],
+        (_, None) => &[Unlock, Export, Login, Recover],
+        _ => &[Unlock, Recover],
     };
-    let way = way.unwrap_or(ways[0]);
-    let describe = |way| match way {
-        Way::Unlock if stage.has_ended => ("unlock", t!("ui-login")),
-        Way::Unlock => ("unlock", t!("ui-unlock")),
-        Way::Register => ("register", t!("ui-register")),
-        Way::Login if owner.is_some() => ("login", t!("ui-login-anew")),
-        Way::Login => ("login", t!("ui-login")),
-        Way::Recover => ("recover", t!("ui-recover")),
+    let chosen = chosen.unwrap_or(offered[0]);
+    let others = offered.iter().filter(|it| **it != chosen);
+    let describe = |purpose| match purpose {
+        Unlock if stage.has_ended => ("unlock", t!("ui-login")),
+        Unlock => ("unlock", t!("ui-unlock")),
+        Register => ("register", t!("ui-register")),
+        Login if owner.is_some() => ("login", t!("ui-login-anew")),
+        Login => ("login", t!("ui-login")),
+        Recover => ("recover", t!("ui-recover")),
+        Export => ("export", t!("ui-move")),
     };
-    let (name, title) = describe(way);
-    html! { main .card {
-        h1 { "Telegraph" }
-        p {
-            @if stage.online.is_some() { span .current { (t!("ui-locked")) } }
-            @else if stage.has_ended && owner.is_some() { (t!("ui-ended")) }
-            @else { (t!("ui-welcome")) }
-        }
-        @if app.is_hosted { small { (t!("ui-hosted")) } }
-        b #unread role="status" {}
-        @if let Some(why) = &stage.ending { p #ending .banner role="alert" { (why) } }
-        @if owner.is_none() { (invitation(link.as_ref())) }
+    let (name, title) = describe(chosen);
+    let entry = html! {
         form #(name) .stack data-post="enter" data-body=(json!({ "way": name })) {
             h2 { (title) }
             @if let Some(owner) = &owner {
@@ -48,26 +58,33 @@ pub(super) fn form(app: &App, stage: &Stage, options: &Options, way: Option<Way>
             } @else {
                 (field(&t!("ui-username"), "username", "username"))
             }
-            @if way == Way::Recover { (field(&t!("recovery-code"), "code", "off")) }
-            @match way {
-                Way::Register => (new_secret(&t!("password"), "password")),
-                Way::Recover => (new_secret(&t!("new-password"), "password")),
-                _ => (field(&t!("password"), "password", "current-password")),
-            }
-            @if way == Way::Recover { (theft()) }
+            (secrets(chosen))
             @if owner.is_none() && link.is_none() { (managers(options)) }
-            @if way == Way::Register && link.is_none() { label {
+            @if chosen == Register && link.is_none() { label {
                 (t!("ui-invitation"))
                 input name="invitation" autocomplete="off" autocapitalize="none" spellcheck="false";
             } }
-            @if way == Way::Login || (way == Way::Unlock && stage.has_ended) {
+            @if chosen == Login || (chosen == Unlock && stage.has_ended) {
                 small { (t!("ui-login-note")) }
             }
-            @if way == Way::Register && !options.hidden { small { (t!("ui-listed")) } }
+            @if chosen == Register && !options.hidden { small { (t!("ui-listed")) } }
             (submit(&title))
         }
+    };
+    html! { main .card {
+        h1 { "Telegraph" }
+        @if !has_moved { p {
+            @if stage.online.is_some() { span .current { (t!("ui-locked")) } }
+            @else if stage.has_ended && owner.is_some() { (t!("ui-ended")) }
+            @else { (t!("ui-welcome")) }
+        } }
+        @if app.is_hosted { small { (t!("ui-hosted")) } }
+        b #unread role="status" {}
+        @if let Some(why) = &stage.ending { p #ending .banner role="alert" { (wording(why)) } }
+        @if owner.is_none() { (invitation(link.as_ref())) }
+        @if chosen == Export { (export()) } @else { (entry) }
         div .row {
-            @for (name, title) in ways.iter().filter(|it| **it != way).map(|it| describe(*it)) {
+            @for (name, title) in others.map(|it| describe(*it)) {
                 button .link data-do="way" data-way=(name) { (title) }
             }
             @if !app.is_hosted { (other_language()) }
@@ -76,10 +93,33 @@ pub(super) fn form(app: &App, stage: &Stage, options: &Options, way: Option<Way>
     } }
 }
 
+/// Asks for the secrets of a way into the page.
+fn secrets(purpose: Purpose) -> Html {
+    html! { @match purpose {
+        Purpose::Register => (new_secret(&t!("password"), "password")),
+        Purpose::Recover => {
+            (field(&t!("recovery-code"), "code", "off"))
+            (new_secret(&t!("new-password"), "password"))
+            (theft())
+        }
+        _ => (field(&t!("password"), "password", "current-password")),
+    } }
+}
+
+fn export() -> Html {
+    html! { form #export .stack data-do="exportOffline" {
+        h2 { (t!("ui-move")) }
+        p { (t!("ui-move-note")) }
+        (field(&t!("password"), "password", "current-password"))
+        (new_secret(&t!("new-passphrase"), "passphrase"))
+        (submit(&t!("ui-download")))
+    } }
+}
+
 /// Asks a browser without the credential for the password.
 pub(crate) fn returning(stage: &Stage, owner: &str) -> Html {
     html! { form #return .stack data-do="comeBack" {
-        @if let Some(why) = &stage.ending { p .banner role="alert" { (why) } }
+        @if let Some(why) = &stage.ending { p .banner role="alert" { (wording(why)) } }
         (own_name(owner))
         (field(&t!("password"), "password", "current-password"))
         @if stage.has_ended { small { (t!("ui-login-note")) } }

@@ -2,26 +2,26 @@
 
 use maud::{Html, html};
 use serde_json::json;
+use telegraph_interface::commands::invitation::invite;
 use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::language::t;
 use telegraph_interface::view::online::Online;
-use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::invitation::Invitation;
 
 use crate::failure::{Failure, Outcome};
 use crate::view::widgets::{dialog, field, qr_code, submit};
 
-/// Shows a link, or first asks for the operator's code if the managers want one.
+/// Shows a link, or first asks for the operator's link or code if the managers want one.
 pub(super) async fn make(online: &Online, code: &str, address: &str) -> Outcome<Html> {
     let addresses: Vec<_> =
         address.split(',').filter(|it| !it.trim().is_empty()).map(String::from).collect();
-    let made = online.client.invite(Some(Secret(code.into())), &addresses).await;
+    let made = invite(&online.client, code, &addresses).await;
     let content = match made.map_err(Failure::from) {
         Ok(invitation) => html! {
             (link(&invitation, code, address))
             @if online.client.is_registration_open() { p { (t!("invite-open")) } }
         },
-        Err(Failure(error)) if error.code() == "error-code-needed" => html! {
+        Err(Failure(error)) if error.code() == "error-code-needed" && code.is_empty() => html! {
             p { (t!("ui-invite-code-note")) }
             form .stack data-do="makeLink" {
                 (field(&t!("ui-invite-code"), "code", "off"))

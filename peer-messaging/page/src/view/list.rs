@@ -95,7 +95,7 @@ pub(super) fn warnings(online: &Online) -> Html {
             div .banner.row {
                 p role="alert" { (wording(&warning)) }
                 @if warning.code == "new-device" || warning.code == "recovered-empty" {
-                    button data-do="account" { (t!("ui-import")) }
+                    button data-do="showImport" { (t!("ui-import")) }
                 } @else if warning.code == "unreachable" {
                     button data-do="settings" { (t!("ui-settings")) }
                 }

@@ -66,7 +66,7 @@ pub(crate) fn status(stage: &Stage) -> String {
     };
     let relays = online.messenger.homes();
     let has_lost_relays = !relays.is_empty() && relays.iter().all(|it| it.problem.is_some());
-    match has_lost_relays || Proxy::check_password().is_err() {
+    match has_lost_relays || online.is_unserved() || Proxy::check_password().is_err() {
         true => t!("ui-remote-doubtful"),
         false => t!("ui-remote-locked"),
     }

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use telegraph_proto::rest::EndReason;
 
 /// Whether the managers accept this profile's session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -22,6 +23,9 @@ pub enum SessionState {
     Over {
         /// Reason given by the managers.
         why: String,
+        /// The same as a code, such as `replaced`, `revoked` or `password-changed`.
+        #[schemars(with = "Option<String>")]
+        reason: Option<EndReason>,
     },
     /// The profile has a session, but no manager has confirmed that it is still valid.
     Unconfirmed {
@@ -47,7 +51,7 @@ impl fmt::Display for SessionState {
                 let until = until.unwrap_or_default().to_zoned_datetime(TimeZone::system());
                 write!(f, "logged in until {}", until.strftime("%F %R"))
             }
-            Self::Over { why } => write!(f, "not logged in: {why}"),
+            Self::Over { why, .. } => write!(f, "not logged in: {why}"),
             Self::Unconfirmed { why } => write!(f, "not confirmed: {why}"),
         }
     }

@@ -100,7 +100,7 @@ impl Inbox {
             // Both come before an error of the store, which closes with the messenger.
             let has_ended = self.messenger.ended().now_or_never().is_some();
             match self.account.end_reason() {
-                Some(why) => return Err(ManagerError::SessionEnded(why).into()),
+                Some((_, why)) => return Err(ManagerError::SessionEnded(why).into()),
                 None if has_ended => return Ok(None),
                 None => outcome?,
             }

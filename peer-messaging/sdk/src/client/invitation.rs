@@ -21,9 +21,9 @@ use telegraph_proto::roster::Roster;
 
 use crate::account::password::Password;
 use crate::client::enrol::Enrolled;
+use crate::client::invitation::link::is_address;
 pub use crate::client::invitation::link::{ClusterLink, Invitation, NotAnInvitation};
-use crate::client::invitation::link::{MAX_ENTRY_BYTES, is_address};
-use crate::client::registration::bare_code;
+use crate::client::registration::{bare_code, trial};
 use crate::client::{Client, ClientInternals};
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
@@ -45,7 +45,7 @@ impl Client {
     /// those that this client knows, unless there are none. Managers that are away only delay it.
     ///
     /// Fails for an invalid address, and with [`ManagerError::Refused`] if no newcomer could
-    /// register: its kind is `code-needed`, `not-a-code` or `registration-closed`.
+    /// register: its kind is `code-needed`, `not-a-code`, `unknown-code` or `registration-closed`.
     pub async fn invite(
         &self,
         code: Option<Secret>,
@@ -53,8 +53,12 @@ impl Client {
     ) -> Result<Invitation, ClientError> {
         let inviter = self.link().await?;
         let code = code.map(bare_code).filter(|it| !it.0.is_empty());
-        let policy = self.managers().describe().await.map(|it| it.registration);
-        check_code(code.as_ref(), &policy.unwrap_or_default())?;
+        let policy = self.managers().describe().await.map(|it| it.registration).unwrap_or_default();
+        check_code(code.as_ref(), &policy)?;
+        if let Some(code) = code.clone().filter(|_| policy == "invite") {
+            Box::pin(self.try_code(code)).await?;
+        }
+
         let managers = self.addresses_for_others(addresses).await?;
         let fingerprints = self.managers().fingerprints().into_iter().take(MAX_ENTRIES);
         let fingerprints =
@@ -146,6 +150,25 @@ impl Client {
             return Err(LinkMismatch(inviter.username.to_string()).into());
         }
         Ok(messenger.add_contact(inviter).await?)
+    }
+
+    /// Fails if the managers say that a code is not open. The code is not used up.
+    async fn try_code(&self, code: Secret) -> Result<(), ClientError> {
+        // This comes first: if a restore had lost the account, the trial would take its name.
+        if self.managers().account().await.is_err() {
+            return Ok(());
+        }
+
+        let request = trial(self.state().await.account()?, code)?;
+        match self.managers().register(&request).await {
+            Err(ManagerError::Refused { kind, .. }) if kind == "invitation-needed" => {
+                let detail = "the server does not know this code: it is mistyped, used or expired";
+                Err(ClientError::refusal("unknown-code", detail))
+            }
+            // Otherwise a wrong code would pass once it has been tried often enough.
+            Err(error @ ManagerError::TooMany { .. }) => Err(error.into()),
+            _ => Ok(()),
+        }
     }
 
     /// Fails unless some manager has the link's roster or a newer one, by one of its authorities.
@@ -281,15 +304,14 @@ impl ClusterLink {
 }
 
 fn check_code(code: Option<&Secret>, policy: &str) -> Result<(), ManagerError> {
-    let is_code =
-        |it: &str| it.len() <= MAX_ENTRY_BYTES && it.bytes().all(|it| it.is_ascii_hexdigit());
+    let is_code = |it: &str| raft_core_base::input::hex_code(it).is_some();
     let (kind, detail) = match (policy, code) {
         ("closed", _) => {
             ("registration-closed", "the server takes no new accounts; ask its operator")
         }
         ("invite", None) => ("code-needed", "a newcomer needs a code from the operator"),
         (_, Some(code)) if !is_code(&code.0) => {
-            ("not-a-code", "the invitation code must have only 0-9 and a-f; copy it again")
+            ("not-a-code", "the invitation code must have 32 of 0-9 and a-f; copy it again")
         }
         _ => return Ok(()),
     };

@@ -14,7 +14,7 @@ use crate::account::Account;
 use crate::client::{Client, ClientInternals, Inner, State};
 use crate::directory::ManagerDirectory;
 use crate::error::ClientError;
-use crate::event::EventSender;
+use crate::event::{ClientEvent, EventSender};
 use crate::options::{self, Options};
 use crate::presence::Presence;
 use crate::presence::address::towards_managers;
@@ -256,6 +256,11 @@ impl ClientInternals<'_> {
     /// Returns the state of the port mapping at the router.
     pub async fn port_mapping(self) -> PortMapping {
         self.state().await.presence.as_ref().map_or(PortMapping::Off, Presence::port_mapping)
+    }
+
+    /// Returns [`ClientEvent::ManagersAway`] or [`ClientEvent::NotAnnounced`], while one holds.
+    pub async fn presence_problem(self) -> Option<ClientEvent> {
+        self.state().await.presence.as_ref()?.problem()
     }
 
     /// Returns [`Messenger::clock_jump_ms`] if a messenger is open, without opening one.

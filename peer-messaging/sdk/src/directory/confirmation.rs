@@ -15,6 +15,7 @@ use crate::directory::clock::unix_ms;
 use crate::directory::key_log::READING_TIME;
 use crate::directory::key_log::chain::Chain;
 use crate::directory::managers::error::ManagerError;
+use crate::directory::managers::unavailability::Cause;
 use crate::directory::person::{Person, VerificationError};
 use crate::directory::{AGREEMENT_INTERVAL, AGREEMENT_ROUNDS, LookupError, ManagerDirectory};
 use crate::event::ClientEvent;
@@ -78,7 +79,7 @@ impl ManagerDirectory {
         };
         if history.is_lost {
             let why = "this profile's key log is damaged, and could not be downloaded again yet";
-            return Err(LookupError::Managers(ManagerError::Unavailable(why.into())));
+            return Err(LookupError::Managers(ManagerError::unavailable(Cause::Other, why)));
         }
         let is_confirmed = history.confirmed_key() == Some(key);
         if history.is_split && !(is_change && is_confirmed) {
@@ -214,8 +215,8 @@ impl ManagerDirectory {
                 .filter(|chain| fits(chain))
         };
         let found = self.managers.get_each(&["handovers", &to.to_string()]).find(check).await;
-        let away =
-            ManagerError::Unavailable("no answer to the request for the user's key history".into());
+        let why = "no answer to the request for the user's key history";
+        let away = ManagerError::unavailable(Cause::Other, why);
         is_answered.then_some(found).ok_or(LookupError::Managers(away))
     }
 

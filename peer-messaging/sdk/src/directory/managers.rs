@@ -17,6 +17,7 @@ mod roster;
 mod search;
 mod session;
 mod time;
+pub mod unavailability;
 
 use std::ops::ControlFlow::{self, Break};
 use std::ops::Deref;
@@ -39,6 +40,7 @@ use crate::directory::managers::error::{AttemptError, ManagerError};
 use crate::directory::managers::owner::{Refusal, SessionOwner};
 use crate::directory::managers::race::{Finish, Race};
 use crate::directory::managers::search::Search;
+use crate::directory::managers::unavailability::Cause;
 use crate::event::ClientEvent;
 use crate::log_target::LOG;
 use crate::trust::{Trust, TrustError};
@@ -186,6 +188,17 @@ impl ManagerClient {
         Ok(cluster)
     }
 
+    /// Learns the addresses of further managers, which also a manager without a leader names. Keeps
+    /// nothing else, because the one that answers may have lost the data of this cluster.
+    pub(crate) async fn learn_addresses(&self) -> Result<(), ManagerError> {
+        let cluster: rest::Cluster = self.call(Self::read_call(&["cluster"])).await?;
+        let is_own = self.state().cluster_id.map(hex::encode) == Some(cluster.cluster_id);
+        if is_own && self.add_endpoints(&cluster.managers) {
+            self.inner.search.remember(self.addresses()).await;
+        }
+        Ok(())
+    }
+
     /// Records that the cluster has at least `at_least` voters. The number only rises: otherwise a
     /// single manager could claim to be the only one, and its answers would not be compared with
     /// any other. Numbers above 64 are treated as 64.
@@ -271,7 +284,10 @@ impl ManagerClient {
             self.prefer(&endpoint);
             return answer;
         }
-        let unasked = || ManagerError::Unavailable(with_proxy_note(&self.inner.search.problem()));
+        let unasked = || {
+            let why = with_proxy_note(&self.inner.search.problem());
+            ManagerError::unavailable(Cause::NoAddress, why)
+        };
         Err(AttemptError::Retryable(race.error(self.endpoints().len()).unwrap_or_else(unasked)))
     }
 

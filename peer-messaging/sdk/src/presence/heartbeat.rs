@@ -20,12 +20,14 @@ use crate::directory::managers::ManagerClient;
 use crate::directory::managers::connection::with_proxy_note;
 use crate::directory::managers::error::ManagerError;
 use crate::directory::managers::pulse::{MAX_INTERVAL, MAX_WATCHED};
+use crate::directory::managers::unavailability::Cause;
 use crate::error::{ClientError, chain};
 use crate::event::{ClientEvent, EventSender};
 use crate::log_target::LOG;
 use crate::presence::port_mapping::PortMapper;
 use crate::presence::restores::RestoreWatch;
 use crate::presence::second_program::SecondProgram;
+use crate::presence::standing::Standing;
 
 /// Interval until the next heartbeat after one that reached no manager, or for which no address
 /// could be signed.
@@ -87,6 +89,7 @@ pub(super) struct HeartbeatTask {
     pub(super) reported_caller: Option<Option<SocketAddr>>,
     /// Reason why others do not learn this client's address, as last reported to the user.
     reported_problem: Option<String>,
+    pub(super) standing: watch::Sender<Standing>,
     pub(super) restores: RestoreWatch,
     /// Request of the last heartbeat. It is kept here so that a stop does not cancel it.
     last_heartbeat: Option<Shared<BoxFuture<'static, Result<Heartbeat, ManagerError>>>>,
@@ -124,6 +127,7 @@ impl HeartbeatTask {
             second_program_answers: false,
             reported_caller: None,
             reported_problem: None,
+            standing: watch::Sender::default(),
             last_heartbeat: None,
             replaced,
         }
@@ -167,6 +171,7 @@ impl HeartbeatTask {
             }
             match beat {
                 Ok(answer) => {
+                    self.record_renewal(begun, &answer);
                     let wished = Duration::from_millis(answer.interval_ms);
                     // The lease ran while this heartbeat was under way.
                     interval =
@@ -205,7 +210,8 @@ impl HeartbeatTask {
     /// Handles the end of the session.
     async fn session_ended(&self, why: &ManagerError) {
         let PresenceContext { account, managers, messenger, events, .. } = &self.context;
-        let replaced = managers.end_reason().is_some_and(EndReason::is_replaced);
+        let reason = managers.end_reason().unwrap_or(EndReason::Other);
+        let replaced = reason.is_replaced();
         if let Err(error) = account.end_session(managers, why.to_string()) {
             tracing::warn!(
                 target: LOG, %error,
@@ -217,7 +223,7 @@ impl HeartbeatTask {
             messenger.shutdown().await;
             self.replaced.cancel();
         }
-        events.send(ClientEvent::SessionEnded { why: why.to_string(), replaced });
+        events.send(ClientEvent::SessionEnded { why: why.to_string(), reason, replaced });
     }
 
     /// Removes the user from the list of online users, unless another program is online for them.
@@ -259,6 +265,10 @@ impl HeartbeatTask {
     }
 
     async fn send_heartbeat(&mut self) -> Result<Heartbeat, LeaseError> {
+        if !self.managers_reachable {
+            // The only manager that this client knows may be cut off from the others.
+            drop(timeout(self.request_timeout(), self.context.managers.learn_addresses()).await);
+        }
         self.settle_password().await;
         if self.context.is_hidden {
             return self.check_session().await;
@@ -319,6 +329,7 @@ impl HeartbeatTask {
         // No reply to a heartbeat will hint at a changed key.
         self.context.directory.read_keys_soon();
         self.managers_found();
+        self.reported_problem = None;
         Ok(Heartbeat {
             text: String::new(),
             lease_ms: 0,
@@ -341,19 +352,27 @@ impl HeartbeatTask {
         }
     }
 
+    fn record_renewal(&self, begun: Instant, answer: &Heartbeat) {
+        let failure = self.reported_problem.clone().map(|why| ClientEvent::NotAnnounced { why });
+        self.standing.send_replace(Standing::renewed(begun, answer.lease_ms, failure));
+    }
+
     fn managers_lost(&mut self, error: &ManagerError) {
         self.beats_until_discovery = 0;
+        let event = ClientEvent::ManagersAway { why: error.to_string() };
+        self.standing.send_modify(|it| it.failure = Some(event.clone()));
         if std::mem::replace(&mut self.managers_reachable, false) {
-            let why = error.to_string();
-            self.context.events.send(ClientEvent::ManagersAway { why });
+            self.context.events.send(event);
         }
     }
 
     /// Reports once why others do not learn this client's address.
     fn report_problem(&mut self, why: &str) {
+        let event = ClientEvent::NotAnnounced { why: why.to_owned() };
+        self.standing.send_modify(|it| it.failure = Some(event.clone()));
         if self.reported_problem.as_deref() != Some(why) {
             self.reported_problem = Some(why.to_owned());
-            self.context.events.send(ClientEvent::NotAnnounced { why: why.to_owned() });
+            self.context.events.send(event);
         }
     }
 
@@ -386,7 +405,7 @@ impl From<LeaseError> for ClientError {
 }
 
 pub(super) fn timed_out() -> ManagerError {
-    ManagerError::Unavailable(with_proxy_note("no answer in time"))
+    ManagerError::unavailable(Cause::Other, with_proxy_note("no answer in time"))
 }
 
 /// Returns `true` if the managers refuse the request itself, rather than being unable to serve it

@@ -78,8 +78,8 @@ fn a_fresh_profile_registers_writes_restarts_and_recovers() {
         .see(".panel", "logged out")
         .see(".panel", "now, by this page")
         .check("sessions");
-    page.see("main", "Your session has ended")
-        .see("#ending", "newer login on another device")
+    page.see("#ending", "newer login on another device")
+        .press("Log in")
         .see("#unlock", "logs your other device out");
     change_and_delete(&other, new, old, &next_code);
 }
@@ -111,7 +111,7 @@ fn a_stolen_password_gets_a_new_key_and_the_open_conversation_follows() {
     bob.see(".message", "I see.");
     alice.until("$$('#list .entry').length == 1").check("new-key");
     assert!(at_alice.terminate().success());
-    site.chat("alice", &[]).see("bob has a new key since").see("else's");
+    site.chat("alice", &[]).see("bob has a new key since").see("odd");
 }
 
 fn change_and_delete(page: &Browser, old: &str, new: &str, code: &str) {

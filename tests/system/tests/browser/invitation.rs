@@ -16,8 +16,8 @@ fn a_link_leads_one_friend_to_an_answered_message() {
     let code = run("telegraph-manager", &["account", "invite", "--data-dir", text(&data)]).stdout;
     let mut inviter = site.web("alice");
     let alice = Browser::open(&mut inviter);
-    alice.dialog("invite").see("dialog", "only with a code").check("invite-code");
-    alice.click("[name=code]", "").fill(&["no code"]).see(".outcome", "only the characters");
+    alice.dialog("invite").see("dialog", "only with an invitation").check("invite-code");
+    alice.click("[name=code]", "").fill(&["no code"]).see(".outcome", "32 characters");
     alice.click("[name=code]", "").fill(&[String::from_utf8(code).unwrap().trim()]);
     let line = alice.text("#invitation code");
     alice.see("#invitation .qr", "").check("invite").keys("<esc>");
@@ -46,4 +46,22 @@ fn a_link_leads_one_friend_to_an_answered_message() {
     page.go(&link(&mut running));
     page.see("#invited", "alice invites you").see("#list", "No conversations").check("link-offer");
     page.press("Open the conversation").see("#heading", "alice").gone("#invited");
+}
+
+#[test]
+#[ignore = "needs Chromium: faces.sh"]
+fn the_form_notices_a_mistyped_code_and_takes_the_operators_link() {
+    for language in ["en", "es"] {
+        let mut site = Site { language, ..Site::at([127, 0, 0, 1].into(), 1, &["alice"]) };
+        site.restart_managers(&["--registration=invite"]);
+        let data = site.system.data(1);
+        let arguments = ["account", "invite", "--link", "--data-dir", text(&data)];
+        let link = String::from_utf8(run("telegraph-manager", &arguments).stdout).unwrap();
+
+        let mut program = site.web("alice");
+        let page = Browser::open(&mut program);
+        page.dialog("invite").click("[name=code]", "").fill(&[&"0".repeat(32)]);
+        page.see(".outcome", site.word("mistyped", "mal escrita")).check_looks("invite-mistyped");
+        page.click("[name=code]", "").fill(&[link.trim()]).see("#invitation .qr", "");
+    }
 }

@@ -16,6 +16,7 @@ mod firefox;
 mod idle;
 mod invitation;
 mod menu;
+mod moving;
 mod navigation;
 mod phone;
 mod pictures;

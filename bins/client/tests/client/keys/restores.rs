@@ -1,8 +1,12 @@
 //! People whose session, account, password or key is newer than the managers' backup.
 
 use raft_core::offline::restore::{Restore, restore};
+use telegraph_interface::text::language::phrase;
+use telegraph_interface::view::online::Online;
 use telegraph_proto::admin::ChangeAccountRequest;
 use telegraph_proto::admin::change_account_request::Action;
+use telegraph_proto::rest::EndReason;
+use telegraph_sdk::keys::KeyWarning;
 use telegraph_sdk::managers::error::LOST_BY_RESTORE;
 use telegraph_sdk::{Client, ClientError, ClientEvent};
 use telegraph_service::{Manager, RegistrationPolicy};
@@ -63,6 +67,31 @@ async fn a_client_that_has_met_an_empty_cluster_returns_after_the_restore() {
         told(&mut events, ClientEvent::ManagersRestored).await;
         deliver(&site.online("bob").await, "alice", "welcome back").await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_gives_one_banner_which_does_not_come_back() {
+    let site = Site::new();
+    let manager = signed(&site).await;
+    let alice = site.online("alice").await;
+    until("confirmation", async || alice.check_keys().await.unwrap().confirmed == 1).await;
+    alice.go_offline().await.unwrap();
+    back_up(&site, &manager).await;
+    let _manager = restored(&site, manager, 0).await;
+
+    let online = Box::pin(Online::start(alice.clone(), anywhere(), None)).await.unwrap();
+    let codes = || Vec::from_iter(online.warnings().into_iter().map(|it| it.code));
+    let is_noticed = async || {
+        alice.check_keys().await.unwrap().warnings == [KeyWarning::Restarted]
+            && codes().contains(&"managers-restored".into())
+    };
+    until("both signs of the restore", is_noticed).await;
+    assert_eq!(codes(), ["managers-restored"]);
+
+    online.dismiss_warnings();
+    online.warn("late", phrase!("key-restarted"));
+    assert!(codes().is_empty(), "{:?}", codes());
+    online.stop().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -178,8 +207,15 @@ async fn a_stolen_laptop_that_runs_through_a_restore_is_shut_out_again_by_the_fo
     let (key, mut events) = (id(&alice).await, alice.events());
     let _manager = restored(&site, manager, 0).await;
 
-    told(&mut events, ClientEvent::SessionEnded { why: LOST_BY_RESTORE.into(), replaced: false })
-        .await;
+    told(
+        &mut events,
+        ClientEvent::SessionEnded {
+            why: LOST_BY_RESTORE.into(),
+            reason: EndReason::Other,
+            replaced: false,
+        },
+    )
+    .await;
     laptop.peers().await.expect_err("it does not come back by itself");
     for secret in [SECOND, PASSWORD] {
         assert_eq!(refusal(&alice, secret).await, LOST_BY_RESTORE);

@@ -3,12 +3,15 @@
 
 use peer_messaging::content::ContentError;
 use peer_messaging::file::FileError;
+use peer_messaging::reach::Proxy;
 use peer_messaging::{AmendError, ComposeError, KeyError, MessengerError, StoreError};
+use telegraph_proto::diagnosis::{OTHER_AUTHORITY, RIGHT_PORT};
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::internal::chain;
 use telegraph_sdk::internal::profile::ProfileError;
 use telegraph_sdk::keys::{REFUSED_FORGED, REFUSED_SPLIT, REFUSED_STRICT};
 use telegraph_sdk::managers::error::{LOST_BY_RESTORE, ManagerError};
+use telegraph_sdk::managers::unavailability::Cause;
 use telegraph_sdk::options::OptionsError;
 use telegraph_sdk::password::PasswordError;
 use telegraph_sdk::trust::TrustError;
@@ -104,9 +107,13 @@ fn password(error: &PasswordError) -> Phrase {
 
 fn managers(error: &ManagerError) -> Phrase {
     match error {
-        ManagerError::Unavailable(why) => phrase!("error-unavailable", why),
+        ManagerError::Unavailable(why) => {
+            phrase!("error-unavailable", why).translating("why", unavailability(why.cause()))
+        }
         ManagerError::OutcomeUnknown => phrase!("error-outcome-unknown"),
-        ManagerError::Untrusted { address, reason } => phrase!("error-untrusted", address, reason),
+        ManagerError::Untrusted { address, reason } => {
+            phrase!("error-untrusted", address, reason).translating("reason", distrust(reason))
+        }
         ManagerError::WrongCluster { expected, found } => {
             phrase!("error-wrong-cluster", found, expected)
         }
@@ -122,8 +129,42 @@ fn managers(error: &ManagerError) -> Phrase {
         ManagerError::StaleSequence(_) | ManagerError::StaleCredential(_) => phrase!("error-stale"),
         ManagerError::TooMany { after, .. } => phrase!("error-too-many", seconds = after.as_secs()),
         ManagerError::Refused { kind, detail } => refusal(kind, detail),
-        ManagerError::Forbidden(detail) => phrase!("error-refused", detail),
+        ManagerError::Forbidden(detail) => {
+            // The managers have no kind of their own for a closed registration.
+            let translation = match detail.starts_with("registration is closed") {
+                true => phrase!("why-registration-closed"),
+                false => phrase!("why-refused", kind = "forbidden"),
+            };
+            phrase!("error-refused", detail).translating("detail", translation)
+        }
         ManagerError::Malformed(why) => phrase!("error-malformed-reply", why),
+    }
+}
+
+fn unavailability(cause: &Cause) -> Phrase {
+    match cause {
+        Cause::Unreachable(address) => match (Proxy::current(), Proxy::ignored_variable()) {
+            (Some(proxy), _) => phrase!("why-unreachable-by-proxy", address, proxy),
+            (None, Some(variable)) => phrase!("why-unreachable-without-proxy", address, variable),
+            (None, None) => phrase!("why-unreachable", address),
+        },
+        Cause::NoAddress => phrase!("why-no-address"),
+        Cause::ProxyPassword => phrase!("why-proxy-password"),
+        Cause::ProxyAndIpv6 => phrase!("why-proxy-and-ipv6"),
+        Cause::NoLeader => phrase!("why-no-leader"),
+        Cause::Overloaded => phrase!("why-overloaded"),
+        Cause::LowDisk => phrase!("why-low-disk"),
+        Cause::Updating => phrase!("why-updating"),
+        Cause::DataLost => phrase!("why-data-lost"),
+        _ => phrase!("why-no-answer"),
+    }
+}
+
+fn distrust(reason: &str) -> Phrase {
+    match reason {
+        OTHER_AUTHORITY => phrase!("why-other-authority"),
+        _ if reason.ends_with(RIGHT_PORT) => phrase!("why-other-port"),
+        _ => phrase!("why-certificate"),
     }
 }
 
@@ -133,6 +174,7 @@ fn refusal(kind: &str, detail: &str) -> Phrase {
         "account-disabled" => phrase!("error-account-disabled"),
         "code-needed" => phrase!("error-code-needed"),
         "not-a-code" => phrase!("error-not-a-code"),
+        "unknown-code" => phrase!("error-unknown-code"),
         "registration-closed" => phrase!("error-registration-closed"),
         "same-password" => phrase!("error-same-password"),
         "other-password" => phrase!("error-other-password"),
@@ -140,7 +182,7 @@ fn refusal(kind: &str, detail: &str) -> Phrase {
         "too-many-keys" => phrase!("error-too-many-keys"),
         "no-key-log" => phrase!("error-no-key-log"),
         "roster-withheld" => phrase!("error-roster-withheld"),
-        _ => phrase!("error-refused", detail),
+        _ => phrase!("error-refused", detail).translating("detail", phrase!("why-refused", kind)),
     }
 }
 
@@ -227,5 +269,63 @@ fn file(error: &FileError) -> Phrase {
         FileError::NoSpace(bytes) => phrase!("error-no-space", mib = bytes.div_ceil(1 << 20)),
         FileError::Changed => phrase!("error-file-changed"),
         FileError::Io(why) => phrase!("error-file-io", why),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use telegraph_sdk::managers::unavailability::Unavailability;
+
+    use super::*;
+    use crate::text::language::Language;
+
+    const ENGLISH: &str = "an English sentence";
+
+    fn in_spanish(error: &ManagerError) -> String {
+        let text = Language::Spanish.text(&managers(error)).unwrap();
+        assert!(!text.contains(ENGLISH), "{text}");
+        text
+    }
+
+    #[test]
+    fn each_cause_of_an_outage_has_spanish_words_of_its_own() {
+        let causes = [
+            Cause::Unreachable("a:1".into()),
+            Cause::NoAddress,
+            Cause::ProxyPassword,
+            Cause::ProxyAndIpv6,
+            Cause::NoLeader,
+            Cause::Overloaded,
+            Cause::LowDisk,
+            Cause::Updating,
+            Cause::DataLost,
+            Cause::Other,
+        ];
+        let mut texts = HashSet::new();
+        for cause in causes {
+            let error = ManagerError::Unavailable(Unavailability::new(cause, ENGLISH));
+            assert!(texts.insert(in_spanish(&error)), "{error:?}");
+        }
+    }
+
+    #[test]
+    fn no_sentence_of_a_manager_reaches_a_spanish_error() {
+        let with_text = [
+            ManagerError::NotFound,
+            ManagerError::NameTaken,
+            ManagerError::WrongCredentials,
+            ManagerError::SessionEnded,
+            ManagerError::Forbidden,
+            ManagerError::StaleSequence,
+            ManagerError::StaleCredential,
+            ManagerError::Malformed,
+            |detail| ManagerError::Refused { kind: "of-the-future".into(), detail },
+            |reason| ManagerError::Untrusted { address: "a:1".into(), reason },
+        ];
+        for error in with_text {
+            in_spanish(&error(ENGLISH.into()));
+        }
     }
 }

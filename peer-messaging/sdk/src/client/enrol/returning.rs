@@ -92,7 +92,10 @@ impl Client {
 
 impl ClientInternals<'_> {
     /// Like [`Client::renew`]. Returns the managers' reason if another device had taken over.
-    pub async fn take_back(self, password: &Password) -> Result<Option<String>, ClientError> {
+    pub async fn take_back(
+        self,
+        password: &Password,
+    ) -> Result<Option<(EndReason, String)>, ClientError> {
         if self.state().await.account()?.token()?.is_none() {
             return Ok(None);
         }
@@ -104,7 +107,7 @@ impl ClientInternals<'_> {
                     return Ok(None);
                 };
                 self.login(None, password).await?;
-                Ok(reason.is_replaced().then(|| telegraph_proto::text::printable(&why)))
+                Ok(reason.is_replaced().then_some((reason, why)))
             }
             _ => Ok(None),
         }

@@ -14,7 +14,7 @@ use telegraph_proto::rest::Secret;
 /// The letters of the prefix.
 const MARK: &str = "TELEGRAPHINVITE";
 /// Maximum length of an address or a code in bytes: a DNS name with a port.
-pub(super) const MAX_ENTRY_BYTES: usize = 259;
+const MAX_ENTRY_BYTES: usize = 259;
 /// Number of places in a text at which a link is looked for.
 const MAX_PLACES: usize = 8;
 

@@ -18,6 +18,7 @@ use crate::directory::managers::body::{Body, SentFlag};
 use crate::directory::managers::connection::{Connection, with_proxy_note};
 use crate::directory::managers::distance::{Distance, MAX_ROUND_TRIP};
 use crate::directory::managers::error::{AttemptError, ManagerError, classify, end_reason};
+use crate::directory::managers::unavailability::Cause;
 use crate::log_target::LOG;
 use crate::trust::SERVER_NAME;
 
@@ -196,7 +197,7 @@ impl Attempt {
         let address = &self.endpoint.address;
         let lookup = raft_core_net::lookup_problem(address).filter(|_| self.asked().is_none());
         let reason = lookup.unwrap_or_else(|| format!("{address}: no answer in time"));
-        ManagerError::Unavailable(with_proxy_note(&reason))
+        ManagerError::unavailable(Cause::Unreachable(address.clone()), with_proxy_note(&reason))
     }
 
     /// Returns the time at which the request had a connection.
@@ -213,7 +214,10 @@ impl Attempt {
                 "{}: with a proxy, the server's address must be a host name or IPv4, not IPv6",
                 self.endpoint.address
             );
-            return Err(AttemptError::Retryable(ManagerError::Unavailable(why)));
+            return Err(AttemptError::Retryable(ManagerError::unavailable(
+                Cause::ProxyAndIpv6,
+                why,
+            )));
         }
         if let Ok(mut path) = url.path_segments_mut() {
             path.clear().extend(&call.path);
@@ -256,21 +260,26 @@ impl Attempt {
     /// effect.
     fn no_response(&self, error: &reqwest::Error, is_sent: bool) -> AttemptError {
         let address = &self.endpoint.address;
-        let reason = match Failure::of(error, &self.endpoint.certificate) {
-            _ if Proxy::notice_refusal(&with_causes(error)) => Proxy::REFUSED.into(),
+        let (cause, reason) = match Failure::of(error, &self.endpoint.certificate) {
+            _ if Proxy::notice_refusal(&with_causes(error)) => {
+                (Cause::ProxyPassword, Proxy::REFUSED.into())
+            }
             Failure::Stranger(reason) => {
                 let address = address.clone();
                 return AttemptError::Retryable(ManagerError::Untrusted { address, reason });
             }
-            Failure::Away(reason) => raft_core_net::lookup_problem(address)
-                .filter(|_| error.is_connect() && error.is_timeout())
-                .unwrap_or_else(|| format!("{address}: {reason}")),
+            Failure::Away(reason) => {
+                let reason = raft_core_net::lookup_problem(address)
+                    .filter(|_| error.is_connect() && error.is_timeout())
+                    .unwrap_or_else(|| format!("{address}: {reason}"));
+                (Cause::Unreachable(address.clone()), reason)
+            }
         };
-        let reason = with_proxy_note(&reason);
+        let unavailable = ManagerError::unavailable(cause, with_proxy_note(&reason));
         if !is_sent || error.is_connect() || error.is_builder() {
-            return AttemptError::Retryable(ManagerError::Unavailable(reason));
+            return AttemptError::Retryable(unavailable);
         }
-        AttemptError::OutcomeUnknown(ManagerError::Unavailable(reason))
+        AttemptError::OutcomeUnknown(unavailable)
     }
 }
 
@@ -298,7 +307,8 @@ async fn read<T: DeserializeOwned>(
             }
             Ok(None) => break,
             Err(error) => {
-                let error = ManagerError::Unavailable(with_causes(&error.without_url()));
+                let why = with_causes(&error.without_url());
+                let error = ManagerError::unavailable(Cause::Other, why);
                 return Err(AttemptError::OutcomeUnknown(error));
             }
         }

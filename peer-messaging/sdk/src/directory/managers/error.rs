@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use peer_messaging::reach::Proxy;
 use telegraph_proto::diagnosis::OTHER_AUTHORITY;
 use telegraph_proto::rest::{EndReason, Problem};
+
+use crate::directory::managers::unavailability::{Cause, Unavailability};
 
 /// Reason why the managers did not perform a request.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -15,7 +16,7 @@ pub enum ManagerError {
         "no server is available ({0}); if this lasts, check your network and the server's \
          address, then tell its operator"
     )]
-    Unavailable(String),
+    Unavailable(Unavailability),
     /// The request was sent, but no answer came: it may have been performed. Check before repeating
     /// it.
     #[error("the server's answer was lost, so the outcome is unknown: check before you retry")]
@@ -118,6 +119,10 @@ pub(crate) fn end_reason(body: &[u8]) -> EndReason {
 }
 
 impl ManagerError {
+    pub(crate) fn unavailable(cause: Cause, text: impl Into<String>) -> Self {
+        Self::Unavailable(Unavailability::new(cause, text))
+    }
+
     /// Returns `true` if the server at this address is not a manager that this client could use,
     /// and will not become one soon.
     pub(crate) fn is_lasting(&self) -> bool {
@@ -127,7 +132,7 @@ impl ManagerError {
     /// Returns `true` if the proxy wants another password.
     #[doc(hidden)]
     pub fn is_proxy_refusal(&self) -> bool {
-        matches!(self, Self::Unavailable(why) if why.starts_with(Proxy::REFUSED))
+        matches!(self, Self::Unavailable(why) if *why.cause() == Cause::ProxyPassword)
     }
 }
 
@@ -168,12 +173,16 @@ pub(crate) fn classify(problem: Problem, retry_after_seconds: Option<u64>) -> At
     let Problem { kind, detail, status, .. } = problem;
     let kind = kind.rsplit('/').next().unwrap_or_default().to_owned();
     let after = Duration::from_secs(retry_after_seconds.unwrap_or(1)).min(MAX_RETRY_AFTER);
+    let retryable = |cause| AttemptError::Retryable(ManagerError::unavailable(cause, &detail));
     AttemptError::Final(match kind.as_str() {
         // Only an operator ends this, so the caller need not wait for its timeout.
-        "no-leader" if detail.contains(SET_UP_ANEW) => ManagerError::Unavailable(detail),
-        "no-leader" | "overloaded" | "low-disk" | "updating" => {
-            return AttemptError::Retryable(ManagerError::Unavailable(detail));
+        "no-leader" if detail.contains(SET_UP_ANEW) => {
+            ManagerError::unavailable(Cause::DataLost, detail)
         }
+        "no-leader" => return retryable(Cause::NoLeader),
+        "overloaded" => return retryable(Cause::Overloaded),
+        "low-disk" => return retryable(Cause::LowDisk),
+        "updating" => return retryable(Cause::Updating),
         "outcome-unknown" => return AttemptError::OutcomeUnknown(ManagerError::OutcomeUnknown),
         "unknown-user" | "not-found" => ManagerError::NotFound(detail),
         "username-taken" | "username-retired" => ManagerError::NameTaken(detail),
@@ -184,9 +193,8 @@ pub(crate) fn classify(problem: Problem, retry_after_seconds: Option<u64>) -> At
         "stale-credential" => ManagerError::StaleCredential(detail),
         "too-many-requests" => ManagerError::TooMany { detail, after },
         _ if status >= 500 => {
-            return AttemptError::OutcomeUnknown(ManagerError::Unavailable(format!(
-                "{status}: {detail}"
-            )));
+            let error = ManagerError::unavailable(Cause::Other, format!("{status}: {detail}"));
+            return AttemptError::OutcomeUnknown(error);
         }
         _ => ManagerError::Refused { kind, detail },
     })

@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::directory::managers::endpoint::{Call, Endpoint, HANDSHAKE_TIME};
 use crate::directory::managers::error::{AttemptError, ManagerError};
+use crate::directory::managers::unavailability::Cause;
 use crate::directory::managers::{ManagerClient, WRITE_TIMEOUT};
 
 impl ManagerClient {
@@ -38,7 +39,7 @@ impl ManagerClient {
         }
         let mut key = [0; 16];
         let filled = getrandom::fill(&mut key);
-        filled.map_err(|error| ManagerError::Unavailable(error.to_string()))?;
+        filled.map_err(|error| ManagerError::unavailable(Cause::Other, error.to_string()))?;
         let key = Some(hex::encode(key));
         let reply: Admitted =
             self.call(Call { key, is_final: true, ..Self::write_call("login", body)? }).await?;

@@ -11,6 +11,7 @@ use crate::directory::managers::ManagerClient;
 use crate::directory::managers::endpoint::Call;
 use crate::directory::managers::error::{AttemptError, LOST_BY_RESTORE, ManagerError};
 use crate::directory::managers::owner::{Refusal, SessionOwner};
+use crate::directory::managers::unavailability::Cause;
 
 const OTHER_PASSWORD: &str = "the session is over, and its account has another password or key by \
     now, or was deleted: log in again";
@@ -64,7 +65,7 @@ impl ManagerClient {
         let found = self.send::<Cluster>(&Self::read_call(&["cluster"])).await;
         match found.map_err(AttemptError::into_inner)?.cluster_id == own {
             true => Ok(()),
-            false => Err(ManagerError::Unavailable(OTHER_CLUSTER.into())),
+            false => Err(ManagerError::unavailable(Cause::DataLost, OTHER_CLUSTER)),
         }
     }
 
