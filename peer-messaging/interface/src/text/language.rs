@@ -1,7 +1,7 @@
 //! Texts for people, in English or Spanish. The catalogues are `locales/*.ftl`.
 //!
 //! The SDK and the managers explain themselves in English. An argument with such an explanation
-//! needs a [translation](Phrase::translating), or the Spanish text must leave it out.
+//! needs a translation by `Phrase::translating`, or the Spanish text must leave it out.
 
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, PoisonError, RwLock};

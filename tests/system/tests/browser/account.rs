@@ -109,7 +109,7 @@ fn a_stolen_password_gets_a_new_key_and_the_open_conversation_follows() {
     bob.see("#warnings", "You have a new key").see(".message", "lend me").say("That was not me.");
     alice.see("#key-change", "bob has a new key since").see(".message", "not me").say("I see.");
     bob.see(".message", "I see.");
-    alice.until("$$('#list .entry').length == 1").check("new-key");
+    alice.until("$$('#list .entry').length == 1").check_looks("new-key");
     assert!(at_alice.terminate().success());
     site.chat("alice", &[]).see("bob has a new key since").see("odd");
 }

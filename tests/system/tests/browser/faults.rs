@@ -30,14 +30,15 @@ fn banners_distinguish_an_absent_contact_from_absent_managers() {
         .keys("Still ");
     // The last manager goes on listing bob.
     site.system.managers[1..].iter_mut().for_each(|it| it.kill());
-    page.see("#outage", "1 of 3 nodes").gone(".presence.good");
+    page.see("#outage", "1 of 3 nodes answer. Others see you as offline").gone(".presence.good");
+    page.until("$$('#warnings .banner').length == 1").check_looks("no-quorum");
     site.system.managers[0].kill();
     page.keys("there?\n").press("Try now").see("#outage", "0 of 3 nodes").see("#outage time", "");
     page.see(".message:has(.delivered)", "Still there?")
         .see("#heading", "status unknown")
         .check("no-managers");
     site.system.managers.iter_mut().for_each(|it| it.start());
-    page.gone("#outage").see(".presence.good", "online");
+    page.gone("#warnings .banner").see(".presence.good", "online");
 }
 
 #[test]
