@@ -3,6 +3,7 @@
 
 mod attaching;
 mod commands;
+mod outage;
 mod screen;
 mod speed;
 mod ways;
