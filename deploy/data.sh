@@ -88,15 +88,15 @@ back_up() {
   docker run --rm --network none "${receiver[@]:1}" --workdir /files "$tool" backups -- "${file##*/}"
 }
 
-# Lists the backups of a host or of the bucket. A host may have none, and its program then fails without a line.
+# Lists the backups of a host or of the bucket. With none, the program ends with code 66, or in 0.2.0 with 1 and no line.
 list_at() {
   local name found code=0
-  [[ $1 != s3://* ]] || { managers_job "$(this_host)" "$tool" backups "$1"; return; }
+  [[ $1 != s3://* ]] || { managers_job "$(this_host)" "$tool" backups "$1" || (($? == 66)); return; }
   name=$(host_name "$1")
   found=$(job "$1" --user 0 --mount "$(backups_mount)" "$tool" backups /backups 2>"$scratch/$1") || code=$?
   sed "s|^|$name: |" "$scratch/$1" >&2
   [[ -z $found ]] || sed --unbuffered "s| /backups/| $name:/backups/|" <<<"$found"
-  [[ $code$found == 1 ]] || return "$code"
+  [[ $code$found == @(1|66) ]] || return "$code"
 }
 
 # Passes a sorted list on. A host warns only if its own backups are in doubt, so this compares those of all.
@@ -283,10 +283,11 @@ needs_choice() { ((${#moment[@]})) || [[ -n $wants_newest ]]; }
 compare() {
   local refusal
   refusal=$("${@:1:2}" --env "RESTORE_COMMAND=deploy/data.sh restore${identity:+ --identity ${identity@Q}}" \
-    --env "RESTORE_SOURCE=$file" "${@:3}")
+    --env RESTORE_SOURCE=/source "${@:3}")
   [[ -n $refusal && ${words[0]} == restore && -z $goes_back ]] || return 0
   refusal=${refusal// \/files*([! ])/" ${file@Q}"}
-  refuse "${refusal// \/backups/" $(host_name "$2"):/backups"}"
+  refusal=${refusal// \/backups/" $(host_name "$2"):/backups"}
+  refuse "${refusal// \/source/" $(printf %q "$file")"}"
 }
 
 # Compares the backup that `sender` has at `path` with that host's backups, and for a restore with the bucket.

@@ -54,7 +54,7 @@ case "$1 ${2:-}" in
   'delete-data '?*) delete_data "${@:2}" ;;
   'wait-for-spare '?*) wait_for_spare "$2" ;;
   'certs renew' | 'certs rotate') certs "${@:2}" ;;
-  'roster renew' | 'backups '*) manager "$@" ;;
+  'roster renew' | 'backups '* | 'doctor '*) manager "$@" ;;
   *)
     choose_manager
     manager "$@"

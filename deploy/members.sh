@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Part of common.sh: what the managers say of their cluster. Decisions rest on the fields of `status --json` and on
-# the names of checks, which stay the same in every release that a rollout can meet.
+# the names of checks, which no release changes.
 
 # Prints `NAME VOTES ROLE BEHIND UNMET_CHECK...` for each member, and fails like `status`: `members [TASK]`.
 # The hosts need no jq. The first command puts each key, value and bracket on a line.

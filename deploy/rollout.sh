@@ -305,8 +305,9 @@ has_stepped() {
 }
 
 is_settled() {
-  local service
-  for service in $(services | cut -d ' ' -f 1); do has_settled "$service" || is_vacant "$service" || return; done
+  local all service
+  all=$(services | cut -d ' ' -f 1) || return
+  for service in $all; do has_settled "$service" || is_vacant "$service" || return; done
 }
 
 # Takes back an update whose first task has not started or joined. That stops no working task, whereas

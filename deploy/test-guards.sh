@@ -54,7 +54,7 @@ test_a_host_without_backups_does_not_fail_the_list() {
     case ${!state} in
       intact) echo 'intact   2027-01-01T00:00:00Z  /backups/one.backup'; return ;;
       damaged) echo 'UNUSABLE /backups/cut.backup' ;;
-      empty) echo 'telegraph-manager: no backup was found: check the path' >&2 ;;
+      empty) echo 'telegraph-manager: no backup was found: check the path' >&2; return 66 ;;
       broken) echo 'cannot run the container' >&2; return 125 ;;
     esac
     return 1

@@ -48,6 +48,7 @@ register_guest() {
 
 accounts_at() { on "$1" 'manager account list' | awk 'NR > 1 { print $1 }'; }
 places_of_voters() { on a running_voters | cut -d ' ' -f 1,2 | sort; }
+note_places() { places=$(places_of_voters) && (($(wc -l <<<"$places") >= 3)); }
 have_places() { [[ $(places_of_voters) == "$1" ]]; }
 
 # A voter that had lost its volume would have another key, and would not confirm.
@@ -59,6 +60,7 @@ managers_are_back() {
 
 cut_managers_thrice() {
   local places
-  places=$(places_of_voters)
+  # After a partition, the Swarm may be electing its own leader.
+  wait_until "the places of the voters" note_places
   cut_thrice register_guest managers_are_back
 }

@@ -1,6 +1,7 @@
 //! Failures that end a program, and their exit codes.
 
 use std::io::{Write as _, stderr};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use raft_core::error::{StartError, StopReason};
@@ -14,6 +15,9 @@ pub const WRONG_SETTINGS: u8 = 2;
 
 /// Exit code by which a supervisor knows that a restart cannot help.
 pub const MUST_NOT_START: u8 = 4;
+
+/// Exit code when a place can be read, and has no backup.
+const NO_BACKUP: u8 = 66;
 
 /// Exit code when no node answers.
 pub const UNREACHABLE: u8 = 69;
@@ -35,6 +39,10 @@ impl WrongSettings {
 pub(crate) struct Replaced {
     pub(crate) noun: &'static str,
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("no backup was found: {} has no file named *.backup; check the path", .0.display())]
+pub(crate) struct NoBackup(pub(crate) PathBuf);
 
 pub fn require(holds: bool, otherwise: &str) -> Result<(), WrongSettings> {
     holds.ok_or_else(|| WrongSettings(otherwise.into()))
@@ -69,6 +77,8 @@ pub fn exit_code(error: &anyhow::Error) -> u8 {
         || error.downcast_ref().is_some_and(StopReason::is_final)
     {
         MUST_NOT_START
+    } else if error.is::<NoBackup>() {
+        NO_BACKUP
     } else if is_unreachable(error) {
         UNREACHABLE
     } else {

@@ -14,7 +14,8 @@ pub(crate) fn scripted(task: Task) -> Option<&'static str> {
         Task::Restore => {
             "If a host with the data is down, bring it back. If the data is lost, run \
              `deploy/data.sh list`, and then `deploy/data.sh restore PLACE`. To begin without the \
-             old data, run `TELEGRAPH_WAIT_FOR_RESTORE=false deploy/up.sh --no-people`"
+             old data, run `TELEGRAPH_WAIT_FOR_RESTORE=false deploy/up.sh --no-people`, and then \
+             the same with `true`"
         }
         Task::Recover => "`deploy/data.sh recover` shows what is left, and changes nothing",
         Task::StartOthers => {

@@ -71,7 +71,7 @@ pub(super) async fn change(
         statement: request.statement,
     })?;
     edge.api.change_key(recovery, handover, device_id, from.ip()).await?;
-    success(language.choose("key changed", "clave cambiada"))
+    success(language.choose("key changed", "llave cambiada"))
 }
 
 pub(super) async fn erase(

@@ -81,7 +81,7 @@ kinds! {
         "The username is retired" "El nombre de usuario está retirado";
     /// The key belongs to another account.
     KeyInUse "key-in-use" CONFLICT
-        "The key is in use" "La clave ya está en uso";
+        "The key is in use" "La llave ya está en uso";
     /// The signed statement is invalid, or does not match the request.
     BadStatement "bad-statement" BAD_REQUEST
         "The signed statement is invalid" "La declaración firmada no es válida";

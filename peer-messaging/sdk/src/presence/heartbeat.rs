@@ -32,6 +32,8 @@ use crate::presence::standing::Standing;
 /// Interval until the next heartbeat after one that reached no manager, or for which no address
 /// could be signed.
 const FIRST_INTERVAL: Duration = Duration::from_secs(2);
+/// The same while the managers have no leader. All their clients then ask each of them.
+const LEADERLESS_INTERVAL: Duration = Duration::from_secs(5);
 /// Time for which going online waits until the managers accept the address, and a heartbeat for
 /// each of its further requests. Known contacts can be reached without managers, so a cluster
 /// without a leader must not delay a message.
@@ -193,7 +195,8 @@ impl HeartbeatTask {
                 }
                 Err(LeaseError::Managers(error)) => {
                     self.managers_lost(&error);
-                    interval = FIRST_INTERVAL;
+                    interval =
+                        if error.is_leaderless() { LEADERLESS_INTERVAL } else { FIRST_INTERVAL };
                 }
                 Err(LeaseError::Sequence(error)) => {
                     self.report_problem(&chain(&error));

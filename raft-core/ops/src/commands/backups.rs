@@ -23,6 +23,7 @@ use crate::cli::output::{line, result, warning};
 use crate::clock::{stamp, utc};
 use crate::commands::backup::describe;
 use crate::commands::particulars::Particulars;
+use crate::exit::NoBackup;
 
 struct Row {
     time_unix_ms: u64,
@@ -40,11 +41,7 @@ pub(super) async fn list(
     as_json: bool,
 ) -> Result<ExitCode> {
     let (files, shelf) = Box::pin(find(path, identity.clone())).await?;
-    ensure!(
-        !files.is_empty(),
-        "no backup was found: {} has no file named *.backup; check the path",
-        path.display()
-    );
+    ensure!(!files.is_empty(), NoBackup(path.to_owned()));
 
     // A key that opens nothing must not pass, and to download all objects would take too long.
     let newest = files.keys().max_by_key(|file| unopened(file, 0).time_unix_ms);

@@ -119,6 +119,11 @@ pub(crate) fn end_reason(body: &[u8]) -> EndReason {
 }
 
 impl ManagerError {
+    /// Returns whether a manager has answered that it has no leader.
+    pub(crate) fn is_leaderless(&self) -> bool {
+        matches!(self, Self::Unavailable(why) if *why.cause() == Cause::NoLeader)
+    }
+
     pub(crate) fn unavailable(cause: Cause, text: impl Into<String>) -> Self {
         Self::Unavailable(Unavailability::new(cause, text))
     }

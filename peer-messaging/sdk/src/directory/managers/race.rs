@@ -102,6 +102,7 @@ impl<'a, T: DeserializeOwned + Send + 'a> Race<'a, T> {
         // One wrong address must not hide the state of the managers.
         let mut failures = self.failures.iter().rev().map(|it| it.1.clone());
         self.hopeless(known)
+            .or_else(|| failures.clone().find(ManagerError::is_leaderless))
             .or_else(|| failures.clone().find(|it| !it.is_lasting()))
             .or_else(|| self.attempts.first().map(|it| it.silence()))
             .or_else(|| failures.next())

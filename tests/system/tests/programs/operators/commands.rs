@@ -36,7 +36,7 @@ fn the_common_commands_answer_alike() {
             ("log-level default", 0, "info"),
             ("log-level --data-dir nowhere", 69, "nowhere"),
             ("accept-clock --yes", 1, "no clock jump"),
-            ("backups certs", 1, "no backup was found"),
+            ("backups certs", 66, "no backup was found"),
             ("backup a.backup --limit 1G --json", 0, "backup_id"),
             ("backup a.backup", 1, "exists already"),
             ("backup a.copy", 0, "finds only names"),
