@@ -47,9 +47,12 @@ pub fn duration(text: &str) -> Option<Duration> {
     (Duration::from_millis(time.as_millis().try_into().ok()?) == time).then_some(time)
 }
 
-/// Parses a number of bytes, such as `500k`, `20 MB`, `1.5G` or `48MiB`. No unit means bits.
+/// Parses a number of bytes, such as `500k`, `20 MB`, `1.5G` or `48MiB`. `100Mb` is refused:
+/// people mean bits by it.
 pub fn bytes(text: &str) -> Option<u64> {
-    parse_size::parse_size(text.trim()).ok()
+    let text = text.trim();
+    let is_bits = text.ends_with('b') && text.contains(char::is_uppercase);
+    parse_size::parse_size(text).ok().filter(|_| !is_bits)
 }
 
 /// Finds a SHA-256 in hexadecimal in a [`Pasted`] text. It may be in groups, and have the label

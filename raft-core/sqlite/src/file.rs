@@ -122,6 +122,8 @@ impl File {
         db.busy_timeout(LOCK_WAIT)?;
         let _ = db.progress_handler(0, None::<fn() -> bool>);
         db.pragma_update(None, "synchronous", if self.is_kept { "NORMAL" } else { "OFF" })?;
+        // On macOS, a sync otherwise leaves the data in the drive's cache.
+        db.pragma_update(None, "checkpoint_fullfsync", true)?;
         Ok(db)
     }
 }

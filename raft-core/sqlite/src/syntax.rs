@@ -147,30 +147,30 @@ pub(crate) fn in_backquotes(sql: &str, is_chosen: impl Fn(&str) -> bool) -> Stri
 
 /// Returns the parameters in the order in which they occur, such as `?`, `?2` and `:name`.
 pub(crate) fn parameters(sql: &str) -> impl Iterator<Item = &str> {
-    let mut spans = spans(sql).peekable();
-    std::iter::from_fn(move || {
-        let mut last_end = None;
-        loop {
-            let span = spans.next()?;
-            let is_mark = match &sql[span.clone()] {
-                "?" | ":" | "@" => true,
-                // A name may have one within it.
-                "$" => last_end != Some(span.start),
-                _ => false,
-            };
-            if !is_mark {
-                last_end = sql[span.clone()].ends_with(is_word).then_some(span.end);
-                continue;
-            }
-
-            let is_name = |text: &str| match &sql[span.clone()] {
-                "?" => text.starts_with(|it: char| it.is_ascii_digit()),
-                _ => text.starts_with(is_word),
-            };
-            let name = spans.next_if(|next| next.start == span.end && is_name(&sql[next.clone()]));
-            return Some(&sql[span.start..name.map_or(span.end, |it| it.end)]);
-        }
+    let mut end = 0;
+    spans(sql).filter_map(move |span| {
+        let name = &sql[span.end..];
+        let length = match &sql[span.clone()] {
+            _ if span.start < end => return None,
+            "?" => name.find(|it: char| !it.is_ascii_digit()).unwrap_or(name.len()),
+            // The name of a column may have one within it.
+            "$" if sql[..span.start].ends_with(|it| is_word(it) || it == '$') => return None,
+            ":" | "@" | "$" => name_length(name),
+            _ => return None,
+        };
+        end = span.end + length;
+        Some(&sql[span.start..end])
     })
+}
+
+/// Returns the length of the name of a parameter, which may contain `$` and `::`.
+fn name_length(text: &str) -> usize {
+    let in_name = |it: char| is_word(it) || it == '$';
+    let mut rest = text.trim_start_matches(in_name);
+    while let Some(further) = rest.strip_prefix("::") {
+        rest = further.trim_start_matches(in_name);
+    }
+    text.len() - rest.len()
 }
 
 /// Returns whether SQL calls a function of this name, which must be in lower case.

@@ -70,6 +70,10 @@ async fn parameters_are_those_of_rusqlite_and_rows_are_typed() {
     let mixed: Vec<i64> = mixed.await.unwrap();
     assert_eq!(mixed, [1, 2, 1, 1, 3, 4]);
 
+    let unusual = db.write_rows("VALUES (:a$b), ($a::b), (?2AND 1), (:a$b)", (7, 8));
+    let unusual: Vec<i64> = unusual.await.unwrap();
+    assert_eq!(unusual, [7, 8, 1, 7]);
+
     let many = format!("VALUES (?){}", ", (?)".repeat(4999));
     let many: Vec<i64> = db.write_rows(&many, params_from_iter(0..5000_i64)).await.unwrap();
     assert_eq!(many, Vec::from_iter(0..5000_i64));
