@@ -76,6 +76,16 @@ LIBRARIES = {
     "hiqlite-default": "hiqlite, default",
 }
 
+OPERATIONS = {
+    "`backup`, s": "A backup",
+    "`restore` of an archive, s": "A restore, which replays one archived write for ten rows",
+    "import, s": "The import of a plain database",
+    "load of an image, s": "Loading a snapshot, as a new member does",
+    "restart after a kill, s": "A restart after a kill",
+    "a rehearsed migration, s": "A migration that adds an index, with its rehearsals",
+    "the longest write meanwhile, s": "– the longest write meanwhile",
+}
+
 
 def number(value: float | str) -> str:
     """Keeps two digits, because further ones are noise."""
@@ -88,18 +98,13 @@ def spread(median: float | str, lowest: float | str, highest: float | str) -> st
     return number(median) if low == high else f"{number(median)} ({low}–{high})"
 
 
-def bold_if(is_worse: bool, text: str) -> str:
-    return f"**{text}**" if is_worse else text
-
-
 def in_spanish(text: str) -> str:
     """Changes the separators within numbers."""
     return re.sub(r"(?<=\d)[,.](?=\d)", lambda it: " " if it[0] == "," else ",", text)
 
 
-def table(heading: list[str], rows: Iterable[list[str]], texts: int = 1) -> str:
-    """The first `texts` columns are aligned to the left."""
-    rule = "|" + "---|" * texts + "--:|" * (len(heading) - texts)
+def table(heading: list[str], rows: Iterable[list[str]]) -> str:
+    rule = "|---|" + "--:|" * (len(heading) - 1)
     lines = [f"| {' | '.join(cells)} |" for cells in [heading, *rows]]
     return "\n".join([lines[0], rule, *lines[1:]])
 
@@ -131,13 +136,13 @@ class Run:
         wanted = (row.workload, row.callers, row.figure)
         summaries = self.all_of("summaries")
         [summary] = [it for it in summaries if (it["workload"], it["clients"], it["figure"]) == wanted]
-        etcd, ours = (number(it["value"] * row.factor) for it in summary["medians"])
-        [ratio] = summary["ratios"]
+        # The bare server comes last.
+        etcd, ours = (number(it["value"] * row.factor) for it in summary["medians"][:2])
+        ratio = summary["ratios"][0]
 
-        is_worse = etcd != ours and (ratio["median"] < 1) == (row.figure == RATE)
         keys = self.comparisons["tables"]["circumstances"]["table_keys"]
         title = (row.spanish if is_spanish else row.english).format(keys=f"{keys:,}")
-        return [title, etcd, bold_if(is_worse, ours), spread(ratio["median"], ratio["min"], ratio["max"])]
+        return [title, etcd, ours, spread(ratio["median"], ratio["min"], ratio["max"])]
 
     def library(self, system: str, callers: int) -> dict[str, str]:
         rows = first_table(self.texts["sqlite"])
@@ -182,19 +187,14 @@ def against_hiqlite(run: Run) -> str:
 
 def operations(run: Run) -> str:
     """The program prints all rows of one size before those of the next."""
-
-    def ratio(row: dict[str, str]) -> str:
-        return spread(row["ratio"], row["lowest"], row["highest"]) + "†" * (row["rounds"] == "1")
-
     rows = first_table(run.texts["operations"])
-    large = {row["operation"]: row for row in rows}
-    lines = []
-    for usual in (row for row in rows if row["scale"] == rows[0]["scale"]):
-        both = [usual, large[usual["operation"]]]
-        figures = [cell for row in both for cell in [number(row["ours"]), ratio(row)]]
-        size = re.sub(r"\d+", lambda it: f"{int(it[0]):,}", usual["input"])
-        lines.append([usual["operation"], usual["baseline"], size, *figures])
-    return table(["operation", "baseline", "usual input", "usual", "ratio", "tenfold", "ratio"], lines, texts=3)
+
+    def of(operation: str, column: str) -> list[str]:
+        return [row[column] for row in rows if row["operation"] == operation]
+
+    lines = [[title, *map(number, of(it, "ours"))] for it, title in OPERATIONS.items()]
+    lines.append(["For comparison, a copy by SQLite's backup API", *map(number, of("export, s", "its figure"))])
+    return table(["seconds", *of("export, s", "input")], lines)
 
 
 def headline(run: Run, is_spanish: bool) -> str:
@@ -211,8 +211,7 @@ def headline(run: Run, is_spanish: bool) -> str:
     rows = []
     for title, callers in zip(titles, [1, 64], strict=True):
         systems = ["hiqlite-default", "hiqlite-immediate", "database"]
-        *theirs, ours = (float(run.library(it, callers)["writes/s"]) for it in systems)
-        rows.append([title, *map(number, theirs), bold_if(ours < max(theirs), number(ours))])
+        rows.append([title, *(number(run.library(it, callers)["writes/s"]) for it in systems)])
 
     tables = f"{etcd}\n\n{table([*heading, '`Database`'], rows)}"
     return in_spanish(tables) if is_spanish else tables

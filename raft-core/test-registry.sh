@@ -19,8 +19,10 @@ cd "$scratch"
 
 fail() { echo "$*" >&2; exit 1; }
 
-# Prints the first block in a language from the README.
-block() { sed -n "/^\`\`\`$1/,\${/^\`\`\`$1/d; /^\`\`\`/q; p}" "$root/README.md"; }
+# Prints the first block in a language from the README's section on state machines.
+block() {
+  sed -n "/^## Write a state machine/,\${/^\`\`\`$1/,\${/^\`\`\`$1/d; /^\`\`\`/q; p}}" "$root/README.md"
+}
 
 # Exports into a directory, and unpacks each package below it.
 export_to() {

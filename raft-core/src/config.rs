@@ -148,8 +148,9 @@ pub struct Config {
     /// Size of commands, including their envelopes, after which a snapshot is written, in bytes;
     /// default 64 MiB. Applies in addition to `snapshot_after_entries`.
     ///
-    /// A snapshot that is due by entries or bytes also waits for commands of half the size of the
-    /// last one, unless this is below its default or `snapshot_after_entries` is from 1 to 49,999.
+    /// A large state is written less often: the next snapshot waits until the new commands have
+    /// half the size of the last one. If you lower either setting below its usual value (64 MiB or
+    /// 50,000 entries) to keep the log short, snapshots come exactly as you have set.
     pub snapshot_after_bytes: u64,
     /// Share of time, in percent, that snapshot writing may use while entries are being applied;
     /// from 1 to 100, default 25. It pauses for the rest, because commands need the same

@@ -1,13 +1,20 @@
-//! Raft consensus as a library: implement one trait, get a durable replicated service.
+//! Raft consensus as a library: keep your SQL or implement one trait, and get a durable replicated
+//! service.
 //!
 //! Several processes, the *members*, each keep the same state. A change that one of them accepts is
 //! applied by all, in the same order, once a quorum has it on disk. A minority may be killed, cut
 //! off or lost at any time without the loss of an acknowledged change.
 //!
-//! **For a complete service, start with the crate `raft-core-host`** and its tutorial. It adds an
-//! HTTP API, TLS, metrics, backups and an operator's commands to your state machine. A service
-//! that keeps its own `main`, store and data gets all but the HTTP API from that crate's module
-//! `embedded`.
+//! Most services start with one of two further crates:
+//!
+//! - **`Database` of `raft-core-sqlite`** replicates a whole SQLite database. Any member runs your
+//!   transactions, which are strictly serializable and are applied once. Migrations are rehearsed
+//!   before they run, and the members compare their rows.
+//! - **`Host` of `raft-core-host`** adds an HTTP API, TLS, metrics, backups and an operator's
+//!   commands to a state machine of your own. A service that keeps its own `main`, store and data
+//!   gets all but the HTTP API from that crate's module `embedded`.
+//!
+//! The rest of this page shows the engine beneath both.
 //!
 //! # A first node
 //!
@@ -91,6 +98,7 @@
 //!
 //! | to | use |
 //! |---|---|
+//! | replicate a service on SQLite | `Service` and `Database` of `raft-core-sqlite` |
 //! | run a new service | `Host` of `raft-core-host` |
 //! | run a node in a program of your own | `embedded::Operator` of `raft-core-host` |
 //! | try a node, or run one outside Unix | [`Node::builder`], as above |
@@ -129,7 +137,8 @@
 //! |---|---|---|
 //! | in memory, rebuilt at every start | [`StateMachine`] | [`NodeBuilder::start`] |
 //! | on disk, in typed tables | `RedbMachine` of the crate `raft-core-redb` | its `Store::start` |
-//! | in an SQLite database | `SqliteMachine` of the crate `raft-core-sqlite` | its `Store::start` |
+//! | in SQLite, changed by SQL | nothing | `Service::start` of the crate `raft-core-sqlite` |
+//! | in SQLite, changed by typed commands | `SqliteMachine` of that crate | its `Store::start` |
 //! | on disk, in a store of your own | [`OnDiskStateMachine`] | [`NodeBuilder::start_on_disk`] |
 //!
 //! A state in memory gives you a [`TypedNode`]. Its [`node`](command::Handle::node) is the
@@ -147,8 +156,8 @@
 //! - An unreachable member is never removed automatically, because it may return. With an
 //!   [`Assembly`], the cluster does add voters up to the expected number, replace a wiped node, and
 //!   promote a standby in place of a voter that has been down for long.
-//! - Every holder of a certificate from the cluster's CA is trusted. Byzantine nodes are outside
-//!   the fault model.
+//! - Nodes trust whoever has a [member's certificate](guide::cluster#certificates), and cannot
+//!   detect a member that lies.
 //!
 //! # Where to go next
 //!
