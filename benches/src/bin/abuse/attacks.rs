@@ -1,6 +1,7 @@
 //! The attacks, one file for each, and their shared code.
 
 mod connections;
+mod contacts;
 mod descriptors;
 mod floods;
 mod peer_port;
@@ -25,6 +26,7 @@ pub(crate) async fn run(attack: Attack, setup: &Setup, table: &mut Table) -> any
         Attack::StrangerFlood => stranger_flood::run(setup, table).await,
         Attack::WrongLogins => wrong_logins::run(setup, table).await,
         Attack::Connections => connections::run(setup, table).await,
+        Attack::Contacts => contacts::run(setup, table).await,
         Attack::Floods => floods::run(setup, table).await,
         Attack::Presence => presence::run(setup, table).await,
         Attack::Registrations => registrations::run(setup, table).await,

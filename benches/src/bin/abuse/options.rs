@@ -57,6 +57,8 @@ pub(crate) enum Attack {
     Connections,
     /// Name probes and registrations by one address.
     Registrations,
+    /// Heartbeats that ask for 100 contacts, among 100,000 accounts and among 1,000.
+    Contacts,
     /// All floods of requests and connections at once, at five managers.
     Floods,
     /// A million users online at five managers, with these floods. Takes 20 GB of disk.
@@ -83,8 +85,8 @@ impl Options {
                 this.parent().context("this program lies in a folder")?.to_owned()
             }
         };
-        let has_users =
-            self.attacks().iter().any(|it| ![Attack::Floods, Attack::Presence].contains(it));
+        let without_users = [Attack::Contacts, Attack::Floods, Attack::Presence];
+        let has_users = self.attacks().iter().any(|it| !without_users.contains(it));
         for program in ["telegraph-manager"].into_iter().chain(has_users.then_some("telegraph")) {
             let path = programs.join(program);
             anyhow::ensure!(path.is_file(), "{} is missing: build it", path.display());
@@ -103,7 +105,7 @@ mod tests {
         Options::command().debug_assert();
         let parse = |arguments: &[&str]| Options::try_parse_from(arguments).unwrap();
         let all = parse(&["abuse", "--quick"]);
-        assert_eq!((all.attacks().len(), all.window().as_secs()), (9, 10));
+        assert_eq!((all.attacks().len(), all.window().as_secs()), (10, 10));
         let one = parse(&["abuse", "peer-port", "--seconds", "90"]);
         assert_eq!((one.attacks(), one.window().as_secs()), (&[Attack::PeerPort][..], 90));
     }

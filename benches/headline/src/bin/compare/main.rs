@@ -8,12 +8,13 @@
 //! 2. Each part (`parts.rs`) starts and fills a cluster (`cluster.rs`) of etcd, and one of a hosted
 //!    service (`hosted.rs`).
 //! 3. The two take turns (`pair.rs`) under each load (`load.rs`), and are observed from outside
-//!    (`disk.rs`, `trace.rs`).
+//!    (`disk.rs`, `trace.rs`). Under a load of JSON, a bare server has a turn too (`bare.rs`).
 //! 4. Then leaders are killed and all members restarted, alternating between both systems
 //!    (`torn.rs`, `probe.rs`).
 //! 5. `tables.rs` measures a large state on disk.
 //! 6. `figures.rs` compares the results round by round, and `report.rs` prints them.
 
+mod bare;
 mod circumstances;
 mod client;
 mod cluster;
@@ -55,6 +56,9 @@ use crate::report::Report;
 const WORKERS: usize = 2;
 
 fn main() -> anyhow::Result<ExitCode> {
+    if std::env::args_os().nth(1).is_some_and(|it| it == bare::BARE) {
+        return bare::serve().map(|()| ExitCode::SUCCESS);
+    }
     hosted::run_if_asked().map_or_else(|| compare().map(|()| ExitCode::SUCCESS), Ok)
 }
 

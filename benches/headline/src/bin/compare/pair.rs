@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use raft_core_headline::in_turn;
 
-use crate::client::Mix;
+use crate::bare::Bare;
+use crate::client::{Interface, Mix};
 use crate::cluster::{Cluster, Setup, settle};
+use crate::figures::Row;
 use crate::load::{self, Load};
 use crate::report::Report;
 use crate::system::{Layout, Program, System};
@@ -52,9 +54,20 @@ impl<'a> Pair<'a> {
     ) -> anyhow::Result<()> {
         let is_long = load.snapshots > 0;
         let mut loads = [Load { snapshots: 0, ..load }, load];
+        let bare = match load.interface {
+            Interface::Json => Some(Bare::start(self.setup).await?),
+            Interface::Usual | Interface::Shared => None,
+        };
+
         for round in 1..=rounds {
+            if let Some(bare) = &bare {
+                self.settle().await?;
+                let measured = Box::pin(bare.run(self.setup, load)).await?;
+                let row = Row::new(System::Bare, workload, load.clients, round);
+                report.rows.push(row.with(measured));
+            }
             for side in in_turn([OURS, ETCD], round) {
-                settle(&Vec::from_iter(self.clusters.iter().flat_map(Cluster::processes))).await?;
+                self.settle().await?;
                 let turn = self.clusters[side].turn(&self.setup.keys, workload, loads[side], round);
                 let row = Box::pin(turn).await?;
                 if let Some(seconds) = row.seconds.filter(|_| is_long && side == OURS) {
@@ -67,6 +80,10 @@ impl<'a> Pair<'a> {
             }
         }
         Ok(())
+    }
+
+    async fn settle(&self) -> anyhow::Result<()> {
+        settle(&Vec::from_iter(self.clusters.iter().flat_map(Cluster::processes))).await
     }
 
     /// Counts the syncs of both in turns of their own, because tracing slows them down.

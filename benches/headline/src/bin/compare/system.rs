@@ -50,6 +50,8 @@ pub(crate) enum System {
     HostOnTables,
     /// `HostOnTables` while a query reads all rows.
     BesideScan,
+    /// An HTTPS server that does nothing.
+    Bare,
 }
 
 /// Addresses of a member.
@@ -91,14 +93,20 @@ impl Program {
 
 impl System {
     /// All systems, in the order of the tables.
-    pub(crate) const ALL: [System; 4] =
-        [System::Etcd, System::HostInMemory, System::HostOnTables, System::BesideScan];
+    pub(crate) const ALL: [System; 5] = [
+        System::Etcd,
+        System::HostInMemory,
+        System::HostOnTables,
+        System::BesideScan,
+        System::Bare,
+    ];
 
     /// Pairs of systems whose figures are divided, if both were measured under the same load.
-    pub(crate) const RATIOS: [(System, System); 3] = [
+    pub(crate) const RATIOS: [(System, System); 4] = [
         (System::HostInMemory, System::Etcd),
         (System::HostOnTables, System::Etcd),
         (System::BesideScan, System::HostOnTables),
+        (System::HostInMemory, System::Bare),
     ];
 
     /// Name of the system in tables and files.
@@ -108,6 +116,7 @@ impl System {
             System::HostInMemory => "host in memory",
             System::HostOnTables => "host on tables",
             System::BesideScan => "beside a scan",
+            System::Bare => "bare HTTPS",
         }
     }
 }

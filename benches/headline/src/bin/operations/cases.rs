@@ -5,12 +5,14 @@ mod calls;
 mod closures;
 mod commands;
 mod fields;
+mod followers;
 mod image;
 mod import;
 mod migration;
 mod reads;
 mod restart;
 mod restore;
+mod scans;
 mod syncs;
 mod transfer;
 
@@ -26,6 +28,10 @@ pub(crate) enum Case {
     Calls,
     /// Transactions as closures, against the same work as lists of statements.
     Closures,
+    /// Calls at a follower against those at the leader, and writes with a feed against none.
+    Followers,
+    /// Writes that scan, a turn and the comparison of all rows, against plain SQLite.
+    Scans,
     /// Writes to SQLite, against the same members without SQLite's syncs.
     Syncs,
     /// Reads of one row, against one thread with a queue.
@@ -56,6 +62,8 @@ impl Case {
         match self {
             Case::Calls => Box::pin(calls::measure(bench)).await,
             Case::Closures => Box::pin(closures::measure(bench)).await,
+            Case::Followers => Box::pin(followers::measure(bench)).await,
+            Case::Scans => Box::pin(scans::measure(bench)).await,
             Case::Syncs => Box::pin(syncs::measure(bench)).await,
             Case::Reads => Box::pin(reads::measure(bench)).await,
             Case::Migration => Box::pin(migration::measure(bench)).await,
