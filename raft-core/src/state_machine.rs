@@ -213,6 +213,11 @@ pub trait OnDiskStateMachine: Send + 'static {
 /// What the engine asks of this project's own stores. It is no part of the stable API.
 #[doc(hidden)]
 pub trait MachineInternals {
+    /// Makes the writer of the next snapshot leave its check to the returned function.
+    fn defer_image_check(&mut self) -> Option<ImageCheck> {
+        None
+    }
+
     /// Receives the place for failures that do not stop the node. Called once, before the start.
     fn report_to(&mut self, _errors: TaskErrors) {}
 
@@ -390,6 +395,9 @@ impl Entry {
         }
     }
 }
+
+/// Takes the image that was written, and fails if it would not restore the state.
+pub(crate) type ImageCheck = Box<dyn FnOnce(&[u8]) -> Result<(), MachineError> + Send>;
 
 /// Error of an image from which a typed state cannot be restored. The log has to stand in for it.
 #[derive(Debug, thiserror::Error)]

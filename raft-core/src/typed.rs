@@ -66,7 +66,9 @@ impl<M: StateMachine> TypedNode<M> {
 
     /// Reports if not even the empty state can be read back, long before the first snapshot is due.
     pub(crate) async fn try_empty_image(&self) {
-        let tried = spawn_blocking(|| image::write(Arc::new(M::default()), &mut io::sink())).await;
+        let tried =
+            spawn_blocking(|| image::write_and_check(Arc::new(M::default()), &mut io::sink()))
+                .await;
         if let Ok(Err(error)) = tried
             && let Some(image) = error.unreadable_image()
         {

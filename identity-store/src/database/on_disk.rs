@@ -7,17 +7,24 @@
 
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, LazyLock, mpsc};
 use std::time::Duration;
 use std::{io, mem, panic, thread};
+
+use raft_core_base::memory::{Memory, for_stores};
 
 use crate::database::{Database, Table, Tables};
 use crate::error::StoreError;
 use crate::tables::key_values::{KeyValues, Pair, Sink, WriteBatch};
 use crate::tables::keys::Range;
 
-/// Size of sled's page cache, in bytes: some ten thousand accounts. sled's default is 1 GiB.
-const CACHE_BYTES: u64 = 64 << 20;
+/// Smallest size of sled's page cache, in bytes: some ten thousand accounts.
+const LEAST_CACHE_BYTES: u64 = 64 << 20;
+
+/// Size of that cache on this machine. sled's default is 1 GiB on any.
+static CACHE_BYTES: LazyLock<u64> = LazyLock::new(|| {
+    Memory::read().map_or(0, |it| for_stores(it.total_bytes)).max(LEAST_CACHE_BYTES)
+});
 
 /// Name of the file that sled locks.
 const LOCK_FILE: &str = "db";
@@ -91,7 +98,7 @@ impl Database for Directory {
         // called before every snapshot, up to which the log may be purged.
         let config = sled::Config::new()
             .path(path)
-            .cache_capacity(CACHE_BYTES)
+            .cache_capacity(*CACHE_BYTES)
             .flush_every_ms(None)
             .use_compression(false);
         Ok(Arc::new(config.open()?))

@@ -56,5 +56,5 @@ pub use stream::{FileReader, FileWriter};
 #[cfg(feature = "sysinfo")]
 pub(crate) use system::data_limit;
 pub use system::time_suspended;
-pub use traits::{Disk, DiskEntry, DiskFile, DiskLock, Space, read_full};
+pub use traits::{Contents, Disk, DiskEntry, DiskFile, DiskLock, Space, read_full};
 pub use whole::{exists, read, remove, remove_unsynced, replace, replace_unsynced};

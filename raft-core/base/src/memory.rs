@@ -44,6 +44,13 @@ impl Memory {
     }
 }
 
+/// Returns the part of a machine's or container's memory that the stores of a process take for
+/// caches and buffers: a sixteenth. Beyond 320 MiB, a buffer would slow a start after a kill.
+#[must_use]
+pub fn for_stores(total_bytes: u64) -> u64 {
+    (total_bytes / 16).min(320 << 20)
+}
+
 /// Returns the most that this process can allocate, as far as the system tells. Blocks.
 #[must_use]
 pub fn usable_bytes() -> Option<u64> {

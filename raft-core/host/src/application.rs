@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use clap::ArgMatches;
 use futures_util::future::BoxFuture;
 use raft_core::error::StartError;
@@ -13,11 +12,12 @@ use raft_core_ops::internal::embedded::inspection::{Inspector, Lines};
 use raft_core_ops::internal::embedded::launch::Started;
 use raft_core_ops::internal::program::Program;
 
+use crate::gateway::Routes;
 use crate::gateway::state::Gateway;
 use crate::settings::TableMemory;
 
 /// Creates all routes of a started node. It runs on the threads that serve HTTP.
-pub(crate) type MakeRouter<'a> = Box<dyn FnOnce(&Arc<Gateway>) -> Router + Send + 'a>;
+pub(crate) type MakeRouter<'a> = Box<dyn FnOnce(&Arc<Gateway>) -> Routes + Send + 'a>;
 
 pub(crate) trait Application: Sync {
     fn program(&self) -> Program;

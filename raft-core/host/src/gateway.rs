@@ -14,6 +14,7 @@ pub mod fuzzing;
 mod guard;
 mod hidden_names;
 pub(crate) mod openapi;
+mod own_calls;
 pub(crate) mod problem;
 mod queries;
 mod quotas;
@@ -32,10 +33,12 @@ use axum::routing::{MethodRouter, get, post};
 use axum::{Extension, Router};
 use futures_util::future::BoxFuture;
 use raft_core_ops::internal::admin::status::wait_after_start;
+use raft_core_ops::internal::http::listener::Shortcut;
 
 use crate::gateway::backend::Backend;
-use crate::gateway::call::{COMMANDS_PATH, Call};
+use crate::gateway::call::{COMMANDS_PATH, Call, QUERIES_PATH};
 use crate::gateway::guard::{Access, guard};
+use crate::gateway::own_calls::{COMMANDS, OwnCalls, QUERIES, command, query};
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::state::Gateway;
 use crate::sample::{self, Samples};
@@ -50,12 +53,19 @@ pub(crate) struct Additions {
     pub(crate) metrics: Arc<dyn Fn() -> Vec<BoxFuture<'static, Samples>> + Send + Sync>,
 }
 
+#[derive(Clone)]
+pub(crate) struct Routes {
+    pub(crate) all: Router,
+    /// Answers some of them faster.
+    pub(crate) shortcut: Arc<dyn Shortcut>,
+}
+
 /// Puts the guard before the host's routes and the application's.
 pub(crate) fn router<S: Service>(
     gateway: &Arc<Gateway>,
     backend: Backend<S>,
     Additions { private, public, metrics }: Additions,
-) -> Router {
+) -> Routes {
     let metrics = move |State(gateway): Shared| async move {
         let page = gateway.metrics() + &sample::collect(metrics()).await;
         ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page)
@@ -63,8 +73,8 @@ pub(crate) fn router<S: Service>(
     let guarded = |access| from_fn_with_state((Arc::clone(gateway), access), guard);
     let shared = |route: MethodRouter<Arc<Gateway>>| route.with_state(Arc::clone(gateway));
     let own = [
-        (COMMANDS_PATH, Access::Scope("commands"), post(command::<S>)),
-        ("/v1/queries", Access::Scope("queries"), post(query::<S>)),
+        (COMMANDS_PATH, COMMANDS, post(command::<S>)),
+        (QUERIES_PATH, QUERIES, post(query::<S>)),
         ("/v1/changes", Access::Scope("changes"), get(changes::<S>)),
         ("/metrics", Access::Metrics, shared(get(metrics))),
         ("/openapi.json", Access::AnyToken, shared(get(document))),
@@ -84,18 +94,12 @@ pub(crate) fn router<S: Service>(
         // A fallback of the application would have no clear owner among the two.
         router = router.merge(routes.layer(guarded(access)).reset_fallback());
     }
-    router.layer(Extension(Arc::new(backend)))
-}
 
-async fn command<S: Service>(call: Call<S>) -> Result<Response, Problem> {
-    call.allow_parameters(&[])?;
-    Ok(call.command(&call.json()?).await?.into_response())
-}
-
-async fn query<S: Service>(call: Call<S>) -> Result<Response, Problem> {
-    call.allow_parameters(queries::PARAMETERS)?;
-    let asking = call.query(&call.json()?);
-    Ok(asking.await?.into_response())
+    let backend = Arc::new(backend);
+    Routes {
+        all: router.layer(Extension(Arc::clone(&backend))),
+        shortcut: Arc::new(OwnCalls { gateway: Arc::clone(gateway), backend }),
+    }
 }
 
 async fn changes<S: Service>(call: Call<S>) -> Result<Response, Problem> {

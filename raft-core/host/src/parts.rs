@@ -60,7 +60,7 @@ impl<S: Service> Parts<S> {
         }
     }
 
-    fn router(&self, node: S::Node, flags: &ArgMatches, gateway: &Arc<Gateway>) -> Router {
+    fn router(&self, node: S::Node, flags: &ArgMatches, gateway: &Arc<Gateway>) -> gateway::Routes {
         let [private, public] = [&self.routes, &self.public_routes].map(|all| {
             all.iter().map(|make| make(node.clone(), flags)).fold(Router::new(), Router::merge)
         });

@@ -91,8 +91,9 @@ impl serve::Process for Process<'_> {
         let threads = ClientThreads::start()?;
         let tls = node.watch_tls().borrow().as_ref().map(server_config_with_tls12).transpose()?;
         let on_client_threads = threads.handle.enter();
-        let router = make_router(&gateway);
-        let http = Listener::new(gateway.slots.clone(), TaskTracker::new(), router, tls)
+        let routes = make_router(&gateway);
+        let http = Listener::new(gateway.slots.clone(), TaskTracker::new(), routes.all, tls)
+            .with_shortcut(routes.shortcut)
             .with_streams(gateway.streams())
             .on_refused_handshake(logging::refused_handshake)
             .dropping_vanished_clients();

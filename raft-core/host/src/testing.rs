@@ -10,7 +10,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::body::{Body, BodyDataStream, to_bytes};
 use axum::extract::ConnectInfo;
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
@@ -32,6 +31,7 @@ use tower::ServiceExt as _;
 
 use crate::application::Application;
 use crate::cli::definition;
+use crate::gateway::Routes;
 use crate::gateway::state::Gateway;
 use crate::host::HostBuilder;
 use crate::service::Service;
@@ -85,10 +85,16 @@ pub struct TestFeed {
     unread: Vec<u8>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 struct Entrance {
-    router: Router,
+    routes: Routes,
     connection: Arc<Connection>,
+}
+
+impl fmt::Debug for Entrance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Entrance").finish_non_exhaustive()
+    }
 }
 
 impl TestHost {
@@ -131,7 +137,7 @@ impl TestHost {
         let slot = gateway.slots.connections.admit(Ipv4Addr::LOCALHOST.into())?;
         let from = (Ipv4Addr::LOCALHOST, 0).into();
         let connection = Connection::new(from, slot.into(), Purpose::Clients);
-        let entrance = Entrance { router: make_router(&gateway), connection };
+        let entrance = Entrance { routes: make_router(&gateway), connection };
         Ok(TestHost { entrance, replica, tokens, token_file, _directory: directory })
     }
 
@@ -213,10 +219,16 @@ impl TestRequest {
     }
 
     async fn send(self) -> Response {
-        let Entrance { router, connection } = self.entrance;
-        let head = self.head.extension(ConnectInfo(connection.from)).extension(connection);
-        let request = head.body(Body::from(self.body)).expect("path and headers must be valid");
-        let Ok(response) = router.oneshot(request).await;
+        let Entrance { routes, connection } = self.entrance;
+        let request = self.head.body(Body::from(self.body));
+        let mut request = request.expect("path and headers must be valid");
+        if routes.shortcut.takes(&request) {
+            return routes.shortcut.answer(request, connection).await;
+        }
+
+        request.extensions_mut().insert(ConnectInfo(connection.from));
+        request.extensions_mut().insert(connection);
+        let Ok(response) = routes.all.oneshot(request).await;
         response
     }
 }

@@ -6,19 +6,13 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 
-use raft_core_base::memory::Memory;
+use raft_core_base::memory::{Memory, for_stores};
 
 /// Default size of the cache, in bytes.
 pub(crate) const CACHE_BYTES: usize = 16 << 20;
 
 /// Smallest default size of the write buffer, in bytes.
 pub(crate) const LEAST_BUFFER_BYTES: usize = 48 << 20;
-
-/// The stores of a process take one of this many parts of the memory.
-const PARTS: u64 = 16;
-
-/// Upper bound of that part, in bytes. More would lengthen the replay after a kill.
-const MOST_BYTES: u64 = 320 << 20;
 
 /// Memory for caches and buffers, which some stores divide evenly.
 pub(crate) struct Budget {
@@ -48,7 +42,7 @@ impl Budget {
 
     /// Returns the budget for a machine or container of this size.
     pub(crate) fn within(total_bytes: u64) -> Arc<Budget> {
-        let bytes = (total_bytes / PARTS).min(MOST_BYTES) as usize;
+        let bytes = for_stores(total_bytes) as usize;
         Arc::new(Budget { bytes, stores: AtomicUsize::new(0) })
     }
 

@@ -37,6 +37,10 @@ pub(crate) struct Findings {
     pub(crate) doubts_full: bool,
     /// Whether an attempt has studied the schema, which its rollback would undo.
     pub(crate) has_studied: bool,
+    /// Whether plain writes get no savepoint, in the hope that none of them is undone.
+    pub(crate) is_hopeful: bool,
+    /// Whether a write was undone.
+    pub(crate) has_undone: bool,
     /// The writes that further attempts leave out.
     left_out: BTreeMap<Place, Rejected>,
     /// Those that have hidden the cause of a rollback once.
@@ -118,7 +122,11 @@ impl Batch<'_> {
         work: impl FnOnce(&Self) -> Result<T>,
     ) -> Result<Result<T, Rejected>> {
         terms.takes_notes = self.harvest.notes.is_some();
-        let outcome = self.undoable(nth, terms, work)?;
+        let outcome = match terms.is_plain && self.may_omit_savepoint() {
+            true => self.hopeful(terms, work)?,
+            false => self.undoable(nth, terms, work)?,
+        };
+        self.findings.has_undone |= outcome.is_err() || self.guards.watch().is_undone;
         self.findings.has_studied |= self.guards.watch().has_analyzed;
         self.guards.end_command(&self.db)?;
 
@@ -176,6 +184,36 @@ impl Batch<'_> {
         self.findings.failure.take_if(|earlier| earlier.number == number);
         self.migrated = Migrated { number, has_tables: self.migrated.has_tables || is_last };
         Ok(Rejected::Migrated)
+    }
+
+    /// Modules and deferred keys do work at savepoints, so their outcomes could depend on them.
+    /// After a large write, a second attempt would cost more than they do.
+    fn may_omit_savepoint(&self) -> bool {
+        let traits = &self.guards.watch().traits;
+        let is_hopeful =
+            self.findings.is_hopeful && self.findings.left_out.is_empty() && !self.harvest.is_large;
+        is_hopeful && traits.virtual_tables.is_empty() && !traits.has_deferred_keys
+    }
+
+    /// Runs a write without a savepoint. Unless it succeeds, this attempt ends without a verdict,
+    /// and the next one has savepoints.
+    fn hopeful<T>(
+        &mut self,
+        terms: Terms,
+        work: impl FnOnce(&Self) -> Result<T>,
+    ) -> Result<Result<T, Rejected>> {
+        self.guards.begin_without_savepoint(&self.db, terms)?;
+        if let Ok(value) = work(self)
+            && self.guards.watch().broken.is_none()
+        {
+            return Ok(Ok(value));
+        }
+
+        self.findings.is_hopeful = false;
+        if !self.db.is_autocommit() {
+            self.execute("ROLLBACK")?;
+        }
+        Ok(Err(Rejected::RolledBack))
     }
 
     fn undoable<T>(

@@ -24,6 +24,12 @@ const ADDED_BYTES: u64 = 3 * Limit::ORDINARY.bytes;
 /// Size of the pages that its rows may lie on. Each goes into the WAL and into a temporary file.
 const CHANGED_BYTES: u64 = 2 * Limit::ORDINARY.rows * 4096;
 
+/// Size of the writer's cache. SQLite writes no changed page before that is full.
+pub(crate) const CACHE_BYTES: u64 = 16 << 20;
+
+/// What `PRAGMA cache_size` returns unless somebody has set it.
+const USUAL_CACHE_SIZE: i64 = -2000;
+
 /// Number of ordinary writes that stands for ample room.
 pub(crate) const AMPLE_WRITES: u32 = 1024;
 
@@ -186,4 +192,12 @@ fn pragma(db: &Connection, sql: &str) -> Result<u64> {
 
 fn length(path: &Path) -> u64 {
     fs::metadata(path).map_or(0, |file| file.len())
+}
+
+/// Sizes the writer's cache, unless `connect` has done so.
+pub(crate) fn size_cache(db: &Connection) -> Result<()> {
+    if schema::number(db, "PRAGMA cache_size")? != USUAL_CACHE_SIZE {
+        return Ok(());
+    }
+    db.pragma_update(None, "cache_size", -(CACHE_BYTES >> 10).cast_signed())
 }

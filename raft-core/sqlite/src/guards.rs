@@ -54,6 +54,8 @@ pub(crate) struct Watch {
     pub(crate) place: Option<String>,
     /// Whether SQLite has ended the transaction of the whole batch.
     pub(crate) is_rolled_back: bool,
+    /// Whether it was undone although it has not failed.
+    pub(crate) is_undone: bool,
     pub(crate) traits: Traits,
     watched: Vec<Watched>,
     pub(crate) tally: Tally,
@@ -180,6 +182,11 @@ impl Guards {
     /// Opens the savepoint of a command or a migration, and forgets the last one.
     pub(crate) fn begin(&self, db: &Connection, terms: Terms) -> Result<()> {
         schema::cached(db, "SAVEPOINT _raft")?.execute([])?;
+        self.begin_without_savepoint(db, terms)
+    }
+
+    /// Does the same for a command whose failure will end the whole transaction.
+    pub(crate) fn begin_without_savepoint(&self, db: &Connection, terms: Terms) -> Result<()> {
         schema::cached(db, state::RESET_COUNTERS)?.execute([])?;
 
         let mut watch = self.watch();
@@ -200,9 +207,12 @@ impl Guards {
         Ok(())
     }
 
-    /// Undoes all since [`begin`](Guards::begin), and keeps the savepoint.
+    /// Undoes all since [`begin`](Guards::begin), and keeps the savepoint. Fails without one.
     pub(crate) fn undo(&self, db: &Connection) -> Result<()> {
-        self.watch().tally = Tally::default();
+        let mut watch = self.watch();
+        watch.tally = Tally::default();
+        watch.is_undone = true;
+        drop(watch);
         schema::cached(db, "ROLLBACK TO _raft")?.execute([]).map(drop)
     }
 

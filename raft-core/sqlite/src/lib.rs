@@ -18,7 +18,7 @@
 //! # How it works inside
 //!
 //! The engine hands a batch of entries to `store.rs`. `writer.rs` applies it in one transaction,
-//! and `batch.rs` gives each command or migration a savepoint. Meanwhile, `guards.rs` replaces the
+//! and `batch.rs` undoes a command or migration that fails. Meanwhile, `guards.rs` replaces the
 //! functions that would differ between nodes, and `authorizer.rs` refuses such statements. The
 //! engine's records and the crate's own state join the same commit (`state.rs`).
 //!

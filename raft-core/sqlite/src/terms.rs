@@ -18,8 +18,8 @@ pub(crate) struct Occasion {
     pub(crate) circumstances: Circumstances,
 }
 
-/// Each member must have the same terms for an entry. Only `takes_notes` and `is_rehearsal` may
-/// differ, because the former changes no result, and the latter is not in the log.
+/// Each member must have the same terms for an entry. Only the last three may differ, because
+/// they change no result or are not in the log.
 #[derive(Clone, Default)]
 pub(crate) struct Terms {
     pub(crate) author: Author,
@@ -35,6 +35,8 @@ pub(crate) struct Terms {
     pub(crate) keeps_codes: bool,
     /// Whether somebody follows the changes.
     pub(crate) takes_notes: bool,
+    /// Whether the command is known to leave the schema and the connection as they are.
+    pub(crate) is_plain: bool,
     pub(crate) is_rehearsal: bool,
 }
 

@@ -14,7 +14,7 @@ use rusqlite::{Connection, Transaction};
 use crate::authorizer::Author;
 use crate::batch::{Apply, Batch, Explain, Findings, Harvest};
 use crate::changes::Notes;
-use crate::disks::{Disks, WRITE_MEMORY_BYTES};
+use crate::disks::{self, Disks, WRITE_MEMORY_BYTES};
 use crate::error::{Error, Failure, Rejected};
 use crate::file::File;
 use crate::guards::Guards;
@@ -28,6 +28,10 @@ use crate::{additions, checkpoint, schema, statistics, system, vetting};
 /// Memory for a batch that has met "full", and is repeated without the disk to learn the cause. An
 /// exhausted sequence fails long before that, and a full disk must not become a full memory.
 const DOUBT_BYTES: u64 = 128 << 20;
+
+/// Number of batches that give each write a savepoint, after one in which a write was undone. A
+/// batch that had none would run twice.
+const CAREFUL_BATCHES: u32 = 16;
 
 /// Longest wait for readers, when the WAL is emptied for lack of room.
 const RELIEF_PATIENCE: Duration = Duration::from_millis(100);
@@ -54,6 +58,7 @@ pub(crate) struct Writer {
     pub(crate) is_stale: bool,
     /// Whether a trial has begun, and the connection has not been tidied since.
     is_in_trial: bool,
+    careful_batches: u32,
 }
 
 /// What a committed batch has done.
@@ -94,6 +99,7 @@ impl Writer {
         }
         checkpoint::configure(&db)?;
         db.execute_batch(IN_MEMORY)?;
+        disks::size_cache(&db)?;
 
         let first = db.transaction_with_behavior(Immediate)?;
         if is_new {
@@ -118,6 +124,7 @@ impl Writer {
             spills: false,
             is_stale: false,
             is_in_trial: false,
+            careful_batches: 0,
         })
     }
 
@@ -134,9 +141,11 @@ impl Writer {
     ) -> Result<Applied, MachineError> {
         let may_migrate = entries.iter().any(|it| it.version > self.state.migrated.number);
         let mut findings = Findings::new(may_migrate || self.build.is_limited);
+        findings.is_hopeful = self.careful_batches == 0 && !may_migrate;
         let failed = |error: Error| MachineError::new(explain(error));
 
-        // This ends, because each write causes at most two repetitions, and spilling one more.
+        // This ends, because each write causes at most two repetitions, and spilling and the lack
+        // of savepoints one more each.
         let (replies, harvest, state, schema_version) = 'attempt: loop {
             let last = self.state;
             let _cap =
@@ -161,6 +170,10 @@ impl Writer {
 
         (self.state, self.schema_version) = (state, schema_version);
         self.is_stale = false;
+        self.careful_batches = match findings.has_undone {
+            true => CAREFUL_BATCHES,
+            false => self.careful_batches.saturating_sub(1),
+        };
         Ok(Applied { replies, findings, harvest })
     }
 

@@ -23,6 +23,7 @@ use crate::consensus::admission::outcome::{ProposalOutcome, SessionRejection};
 use crate::consensus::admission::pace::Pace;
 use crate::consensus::admission::refusal::NotLeading;
 use crate::consensus::admission::rounds::Rounds;
+use crate::runtime::gathering::Hold;
 
 /// Result of a proposal: the outcome of the command, or the reason why it certainly was not
 /// proposed.
@@ -75,6 +76,11 @@ impl Engine {
             return Err(NotLeading::Stopped);
         }
         Ok(Submitted { term, reply })
+    }
+
+    /// Counts a single caller, who may have to gather the others of its round.
+    pub(crate) fn arrive(&self) -> Option<Hold<'_>> {
+        self.queue.callers.arrive()
     }
 
     /// Notes that this many commands were just submitted together, so they need no gathering.

@@ -345,7 +345,12 @@ impl Proposer {
         let now = Instant::now();
         let deadline = own_deadline(now, patience.deadline);
         let offer = Offer { command, term, deadline, outbox: None };
-        let mut pending = self.submit(offer, self.engine.stamp().await, None).await;
+        let stamp = self.engine.stamp().await;
+        let hold = self.engine.arrive();
+        let mut pending = self.submit(offer, stamp, None).await;
+        if let Some(hold) = hold {
+            hold.gather().await;
+        }
 
         let mut until = patience.after(now);
         loop {

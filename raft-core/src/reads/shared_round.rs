@@ -4,10 +4,12 @@
 //! round that began before a reader arrived may confirm an older position than the reader must see.
 
 use std::future::Future;
+use std::sync::Arc;
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
+use crate::runtime::gathering::Gathering;
 use crate::runtime::planted::PlantedBug;
 use crate::runtime::tasks::TaskSet;
 
@@ -28,11 +30,12 @@ pub(crate) struct RoundResult<T> {
 #[derive(Debug)]
 pub(crate) struct SharedRounds<T> {
     inbox: mpsc::Sender<oneshot::Sender<RoundResult<T>>>,
+    readers: Arc<Gathering>,
 }
 
 impl<T> Clone for SharedRounds<T> {
     fn clone(&self) -> SharedRounds<T> {
-        SharedRounds { inbox: self.inbox.clone() }
+        SharedRounds { inbox: self.inbox.clone(), readers: Arc::clone(&self.readers) }
     }
 }
 
@@ -47,9 +50,15 @@ impl<T: Clone + Send + 'static> SharedRounds<T> {
         F: Future<Output = T> + Send + 'static,
     {
         let (inbox, mut coming) = mpsc::channel::<oneshot::Sender<RoundResult<T>>>(WAITING);
+        let readers = Arc::<Gathering>::default();
+        let gathering = Arc::clone(&readers);
         tasks.spawn(async move {
             let mut waiting = Vec::new();
             while coming.recv_many(&mut waiting, WAITING).await > 0 {
+                gathering.complete().await;
+                waiting.extend(std::iter::from_fn(|| coming.try_recv().ok()).take(WAITING));
+                gathering.begin_next(waiting.len());
+
                 // Drops readers that were cancelled or whose deadline has passed.
                 waiting.retain(|reader| !reader.is_closed());
                 if waiting.is_empty() {
@@ -66,13 +75,17 @@ impl<T: Clone + Send + 'static> SharedRounds<T> {
                 }
             }
         });
-        SharedRounds { inbox }
+        SharedRounds { inbox, readers }
     }
 
     /// Waits for a round that begins after this call; `None` if the node has stopped.
     pub(crate) async fn join(&self) -> Option<RoundResult<T>> {
         let (answer, answered) = oneshot::channel();
+        let hold = self.readers.arrive();
         self.inbox.send(answer).await.ok()?;
+        if let Some(hold) = hold {
+            hold.gather().await;
+        }
         answered.await.ok()
     }
 }
@@ -82,7 +95,6 @@ mod tests {
     use telegraph_test_support::spin_until;
 
     use super::*;
-    use std::sync::Arc;
     use std::sync::atomic::{AtomicU64, Ordering};
     use tokio::sync::Semaphore;
 

@@ -9,16 +9,17 @@ use std::io::Read;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft_core_wire::codec::Undecodable;
+use raft_core_wire::codec::{Outline, Undecodable};
 use raft_core_wire::position::Position;
 use raft_core_wire::schema::QueryTypes;
 use raft_core_wire::typed_reply::TypedReply;
+use tokio::sync::oneshot;
 
 use crate::consensus::start::recovery::applied_in;
-use crate::state_machine::MachineInternals;
 use crate::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
+use crate::state_machine::{ImageCheck, MachineInternals};
 use crate::typed::image::{self, readable};
 use crate::typed::protocol::types_of;
 use crate::typed::queries::{Encoded, Queries};
@@ -37,6 +38,8 @@ pub(crate) struct Adapter<M> {
     /// Whether the last wake-up could not be encoded, which was then logged.
     is_stuck: Cell<bool>,
     support: Arc<TypedSupport>,
+    /// Takes the outline of the next snapshot to its check, if that comes after its writer.
+    deferred_check: Option<oneshot::Sender<Outline>>,
 }
 
 impl<M: StateMachine> Adapter<M> {
@@ -52,6 +55,7 @@ impl<M: StateMachine> Adapter<M> {
                 queries: None,
                 is_stuck: Cell::new(false),
                 support: support.into(),
+                deferred_check: None,
             },
             state,
         )
@@ -180,7 +184,15 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
         let (state, shared) = (self.state.capture()?, self.state.clone());
-        Ok(Box::new(move |to| image::write(state, &mut shared.giving_way(to))))
+        let Some(outline) = self.deferred_check.take() else {
+            return Ok(Box::new(move |to| {
+                image::write_and_check(state, &mut shared.giving_way(to))
+            }));
+        };
+        Ok(Box::new(move |to| {
+            let _ = outline.send(image::write(&*state, &mut shared.giving_way(to))?);
+            Ok(())
+        }))
     }
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
@@ -206,6 +218,17 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
 }
 
 impl<M: StateMachine> MachineInternals for Adapter<M> {
+    fn defer_image_check(&mut self) -> Option<ImageCheck> {
+        if !M::READS_SNAPSHOTS_BACK {
+            return None;
+        }
+        let (sender, mut outline) = oneshot::channel();
+        self.deferred_check = Some(sender);
+        Some(Box::new(move |written| {
+            image::check::<M>(written, &outline.try_recv().map_err(MachineError::new)?)
+        }))
+    }
+
     fn typed_support(&self) -> Option<Arc<TypedSupport>> {
         Some(Arc::clone(&self.support))
     }

@@ -26,26 +26,40 @@ const ADVICE: &str = "`decode_state` must read exactly what `Serialize` writes, 
                       have `skip_serializing_if`, `skip_serializing` or `skip_deserializing`, \
                       and variants with `skip` must come last";
 
-/// Writes an image. Fails with an [`UnreadableImage`] if it would not restore the state.
+/// Writes an image, and returns the outline by which it can be [checked](check).
 pub(super) fn write<M: StateMachine>(
-    state: Arc<M>,
+    state: &M,
     to: &mut dyn Write,
-) -> Result<(), MachineError> {
+) -> Result<Outline, MachineError> {
     let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
     to.write_all(&[FORMAT])?;
     to.write_all(&M::VERSION.to_be_bytes())?;
-    let written = codec::encode_outlined(&*state, to).map_err(unreadable::<M>)?;
-    if M::READS_SNAPSHOTS_BACK { read_back(state, written) } else { Ok(()) }
+    let written = codec::encode_outlined(state, &mut to).map_err(unreadable::<M>)?;
+    to.flush()?;
+    Ok(written)
 }
 
-/// Decodes the encoding of a state, and compares the result. Of state, encoding and result, two are
-/// in memory at a time.
-fn read_back<M: StateMachine>(state: Arc<M>, written: Outline) -> Result<(), MachineError> {
-    // Encoded again now that the length is known: a buffer that grows needs up to twice as much.
-    let mut body = Vec::with_capacity(usize::try_from(written.bytes).unwrap_or_default());
-    codec::encode_to(&*state, &mut body).map_err(unreadable::<M>)?;
+/// Writes an image that cannot be read again, and checks a second one in memory.
+pub(super) fn write_and_check<M: StateMachine>(
+    state: Arc<M>,
+    to: &mut dyn Write,
+) -> Result<(), MachineError> {
+    let written = write(&*state, to)?;
+    if !M::READS_SNAPSHOTS_BACK {
+        return Ok(());
+    }
+
+    // A buffer that grows needs up to twice as much.
+    let mut image = Vec::with_capacity(HEAD_BYTES + written.bytes as usize);
+    write(&*state, &mut image)?;
     drop(state);
-    let copy = catch_unwind(move || M::decode_state(M::VERSION, &body))
+    check::<M>(&image, &written)
+}
+
+/// Decodes an image. Fails with an [`UnreadableImage`] unless that gives what was `written`.
+pub(super) fn check<M: StateMachine>(image: &[u8], written: &Outline) -> Result<(), MachineError> {
+    let body = image.get(HEAD_BYTES..).unwrap_or_default();
+    let copy = catch_unwind(|| M::decode_state(M::VERSION, body))
         .map_err(|_| unreadable::<M>("decoding it panics"))?
         .map_err(|error| match error.to_string() {
             why if why.ends_with(codec::REMEDY) => unreadable::<M>(why),

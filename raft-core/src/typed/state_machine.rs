@@ -61,7 +61,7 @@ pub trait StateMachine:
     /// Whether each snapshot is decoded and compared with the state before it replaces the log. One
     /// that fails is discarded ([`Event::SnapshotUnreadable`](crate::Event::SnapshotUnreadable)).
     ///
-    /// Turning this off saves the memory of the encoded state. **A state that cannot be decoded is
+    /// Turning this off saves the memory of the decoded copy. **A state that cannot be decoded is
     /// then lost at the next start**, so leave it on in tests. Members may differ in it.
     const READS_SNAPSHOTS_BACK: bool = true;
 

@@ -1,6 +1,8 @@
+use std::cell::Cell;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use futures_util::poll;
 use raft_core::error::ReadError;
 use raft_core::membership::NodeId;
 use raft_core::{Position, ReadLevel};
@@ -144,4 +146,42 @@ async fn a_read_under_way_ends_with_its_node() {
     cluster.halt(reader).await;
     let ended = timeout(TIMEOUT, waiting).await.unwrap().unwrap();
     assert!(matches!(ended, Err(ReadError::Stopped(_))), "{ended:?}");
+}
+
+/// Each reader gives up some of its reads after a few polls, as the first of its round or a later
+/// one. The callers' runtime is not that of the nodes.
+#[tokio::test]
+async fn reads_are_linearizable_beside_callers_that_are_dropped_while_they_gather() {
+    let cluster = Cluster::formed(steady).await;
+    let leader = cluster.leader().await;
+    // The latest position that a finished write or read has returned.
+    let seen = Cell::new(Position::default());
+    let is_writing = Cell::new(true);
+
+    let writer = async {
+        for number in 0..100 {
+            let written = cluster.propose(leader, &format!("write {number}")).await.position;
+            seen.set(seen.get().max(written));
+        }
+        is_writing.set(false);
+    };
+    let reader = async |number: u64| {
+        let node = cluster.node(number % 3 + 1);
+        for turn in (number..).take_while(|_| is_writing.get()) {
+            let mut dropped = Box::pin(node.wait_for_read(ReadLevel::Linearizable, TIMEOUT));
+            for _ in 0..turn % 4 {
+                if poll!(&mut dropped).is_ready() {
+                    break;
+                }
+                tokio::task::yield_now().await;
+            }
+            drop(dropped);
+
+            let before = seen.get();
+            let read = node.wait_for_read(ReadLevel::Linearizable, TIMEOUT).await.unwrap();
+            assert!(read >= before, "a read at {read:?} began after {before:?} was returned");
+            seen.set(seen.get().max(read));
+        }
+    };
+    tokio::join!(writer, join_all((0..24).map(reader)));
 }

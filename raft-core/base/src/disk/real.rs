@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::disk::file_lock::FileLock;
-use crate::disk::traits::{Disk, DiskEntry, DiskFile, DiskLock, Space};
+use crate::disk::traits::{Contents, Disk, DiskEntry, DiskFile, DiskLock, Space, copy_of};
 use crate::disk::{attributes, private, system};
 
 /// The machine's disk.
@@ -118,6 +118,16 @@ impl DiskFile for RealFile {
 
     fn sync_data(&self) -> io::Result<()> {
         self.0.sync_data()
+    }
+
+    #[expect(unsafe_code, reason = "a file cannot be mapped without it")]
+    fn contents(&self) -> io::Result<Contents> {
+        // SAFETY: The caller has said that the file no longer changes. If the disk fails to read
+        // a page, the process ends by a signal.
+        match unsafe { memmap2::MmapOptions::new().map_copy_read_only(&self.0) } {
+            Ok(mapped) => Ok(Box::new(mapped)),
+            Err(_) => copy_of(self),
+        }
     }
 
     fn cut(&self, bytes: u64) -> io::Result<()> {

@@ -111,10 +111,29 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
     fn cut(&self, bytes: u64) -> io::Result<()>;
     /// Length in bytes.
     fn length(&self) -> io::Result<u64>;
+
+    /// Returns all bytes of a file that nobody changes any more, if possible without a copy.
+    fn contents(&self) -> io::Result<Contents> {
+        copy_of(self)
+    }
+}
+
+/// The bytes of a file.
+pub type Contents = Box<dyn std::ops::Deref<Target = [u8]>>;
+
+pub(super) fn copy_of(file: &(impl DiskFile + ?Sized)) -> io::Result<Contents> {
+    let mut bytes = vec![0; usize::try_from(file.length()?).map_err(io::Error::other)?];
+    let read = read_full(file, &mut bytes, 0)?;
+    bytes.truncate(read);
+    Ok(Box::new(bytes))
 }
 
 /// Reads at `offset` until `buffer` is full or the file ends; returns the number of bytes read.
-pub fn read_full(file: &dyn DiskFile, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+pub fn read_full(
+    file: &(impl DiskFile + ?Sized),
+    buffer: &mut [u8],
+    offset: u64,
+) -> io::Result<usize> {
     let mut filled = 0;
     while let Some(rest) = buffer.get_mut(filled..).filter(|rest| !rest.is_empty()) {
         match file.read_at(rest, offset + filled as u64) {

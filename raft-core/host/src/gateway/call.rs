@@ -31,6 +31,7 @@ use crate::service::{CommandOf, ReplyOf, Service};
 use crate::tokens::Caller;
 
 pub(super) const COMMANDS_PATH: &str = "/v1/commands";
+pub(super) const QUERIES_PATH: &str = "/v1/queries";
 
 /// A request to one of your [`routes`](crate::HostBuilder::routes), as an argument of its handler.
 /// `S` is `InMemory<YourMachine>` or `OnDisk<YourMachine>`.
@@ -169,6 +170,15 @@ impl<S: Service> Call<S> {
     pub fn ended(&self) -> impl Future<Output = Problem> + Send + use<S> {
         let exchange = Arc::clone(&self.exchange);
         async move { exchange.ended().await }
+    }
+
+    pub(super) fn new(
+        backend: Arc<Backend<S>>,
+        exchange: Arc<Exchange>,
+        Parts { method, uri, headers, .. }: Parts,
+        body: Bytes,
+    ) -> Call<S> {
+        Call { backend, exchange, method, uri, headers, body }
     }
 
     pub(super) fn allow_parameters(&self, known: &[&str]) -> Result<(), Problem> {

@@ -26,7 +26,7 @@ use crate::gateway::exchange::{Exchange, handler_time, is_stopping, require_scop
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::quotas::Pool;
 use crate::gateway::state::Gateway;
-use crate::gateway::traffic::Visit;
+use crate::gateway::traffic::{Route, Visit};
 use crate::tokens::Caller;
 
 /// Shortest delay of status 429. A caller that ignores `Retry-After` would otherwise spend the
@@ -67,18 +67,39 @@ struct Passage {
     visit: Visit,
 }
 
+/// Is the guard as a layer of the router.
 pub(super) async fn guard(
     State((gateway, access)): State<(Arc<Gateway>, Access)>,
     Extension(connection): Extension<Arc<Connection>>,
     request: Request,
     next: Next,
 ) -> Response {
+    let route = request.extensions().get().cloned().map_or(Route::Unknown, Route::Matched);
+    let handler = |mut head: Parts, body: Bytes, exchange: Option<Arc<Exchange>>| {
+        if let Some(exchange) = exchange {
+            let uri = head.uri.clone();
+            head.extensions.insert(exchange.caller.clone());
+            head.extensions.insert(Admitted { exchange, uri, body: body.clone() });
+        }
+        next.run(Request::from_parts(head, body.into()))
+    };
+    around(gateway, connection, (route, access), request, handler).await
+}
+
+/// Lets a handler answer a request. It gets the body, and the exchange if there is a token.
+pub(super) async fn around<F: Future<Output = Response>>(
+    gateway: Arc<Gateway>,
+    connection: Arc<Connection>,
+    (route, access): (Route, Access),
+    request: Request,
+    handler: impl FnOnce(Parts, Bytes, Option<Arc<Exchange>>) -> F,
+) -> Response {
     let (head, body) = request.into_parts();
     let visit = Visit {
         began: Instant::now(),
         from: connection.from.ip(),
         method: head.method.clone(),
-        route: head.extensions.get().cloned(),
+        route,
         caller: None,
         status: None,
         position: None,
@@ -86,7 +107,7 @@ pub(super) async fn guard(
     };
     let reader = EventReader::of(&head).filter(|_| access != Access::Probe);
     let mut passage = Passage { gateway, connection, exchange: None, slot: None, visit };
-    let response = passage.respond(access, head, body, next).await;
+    let response = passage.respond(access, head, body, handler).await;
     let mut response = response.and_then(|it| passage.find_room(access, it)).into_response();
     let mut problem = response.extensions_mut().remove::<Problem>();
     let mut is_feed = false;
@@ -123,18 +144,18 @@ pub(super) async fn guard(
 }
 
 impl Passage {
-    async fn respond(
+    async fn respond<F: Future<Output = Response>>(
         &mut self,
         access: Access,
-        mut head: Parts,
+        head: Parts,
         body: Body,
-        next: Next,
+        handler: impl FnOnce(Parts, Bytes, Option<Arc<Exchange>>) -> F,
     ) -> Result<Response, Problem> {
         let mut body = body.into_data_stream();
         let read = match self.admit(access, &head) {
             Ok(()) if matches!(access, Access::Probe | Access::Metrics) => {
                 body::discard(body, self.slot());
-                return Ok(next.run(Request::from_parts(head, Body::empty())).await);
+                return Ok(handler(head, Bytes::new(), None).await);
             }
             Ok(()) => timeout(self.gateway.timeout, body::read(&mut body)).await.map_err(|_| {
                 Kind::SlowBody.because("the request body did not arrive in time; send it again")
@@ -143,14 +164,6 @@ impl Passage {
         };
         let body = read.inspect_err(|_| body::discard(body, self.slot()))?;
         self.slot().mark_processing();
-        if let Some(exchange) = self.exchange.clone() {
-            head.extensions.insert(exchange.caller.clone());
-            head.extensions.insert(Admitted {
-                exchange,
-                uri: head.uri.clone(),
-                body: body.clone(),
-            });
-        }
         let overdue = async {
             sleep(handler_time(&self.gateway)).await;
             if let Some(exchange) = &self.exchange {
@@ -159,7 +172,7 @@ impl Passage {
         };
         tokio::select! {
             biased;
-            response = next.run(Request::from_parts(head, body.into())) => Ok(response),
+            response = handler(head, body, self.exchange.clone()) => Ok(response),
             () = overdue => Err(Kind::OutcomeUnknown.because(
                 "the request has timed out, but may still take effect; check before repeating it",
             )),

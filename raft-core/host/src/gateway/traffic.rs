@@ -35,11 +35,18 @@ pub(super) struct Visit {
     pub(super) began: Instant,
     pub(super) from: IpAddr,
     pub(super) method: Method,
-    pub(super) route: Option<MatchedPath>,
+    pub(super) route: Route,
     pub(super) caller: Option<Caller>,
     pub(super) status: Option<StatusCode>,
     pub(super) position: Option<Position>,
     pub(super) has_waited: bool,
+}
+
+/// The pattern by which a request has found its handler.
+pub(super) enum Route {
+    Matched(MatchedPath),
+    Fixed(&'static str),
+    Unknown,
 }
 
 impl Traffic {
@@ -49,7 +56,11 @@ impl Traffic {
     }
 
     pub(super) fn record(&self, visit: &Visit) {
-        let route = visit.route.as_ref().map_or("unknown", MatchedPath::as_str);
+        let route = match &visit.route {
+            Route::Matched(path) => path.as_str(),
+            Route::Fixed(path) => path,
+            Route::Unknown => "unknown",
+        };
         let took = visit.began.elapsed();
         if let Some(status) = visit.status {
             let class = usize::from(status.as_u16() / 100).clamp(1, CLASSES.len());
@@ -58,7 +69,10 @@ impl Traffic {
         // Such requests are slow on purpose.
         if !visit.has_waited && visit.status != Some(StatusCode::TOO_MANY_REQUESTS) {
             let mut latencies = self.latencies.lock().unwrap_or_else(PoisonError::into_inner);
-            latencies.entry(route.into()).or_insert_with(|| Histogram::new(&STEP)).time(took);
+            match latencies.get(route) {
+                Some(times) => times.time(took),
+                None => latencies.entry(route.into()).or_insert(Histogram::new(&STEP)).time(took),
+            }
         }
         // The level of an event must be a constant.
         macro_rules! log {

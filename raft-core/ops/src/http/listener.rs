@@ -13,6 +13,10 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request};
+use axum::response::Response;
+use futures_util::future::{BoxFuture, Either};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -58,6 +62,14 @@ const MAX_HEAD_BYTES: usize = 16 * 1024;
 /// occupy some 130 MB for 30 s.
 const MAX_STREAMS: u32 = 32;
 
+/// Answers the most frequent requests, and so spares them the router's layers and extensions.
+pub trait Shortcut: Send + Sync {
+    /// Returns whether it answers this request in place of the router.
+    fn takes(&self, request: &Request) -> bool;
+
+    fn answer(&self, request: Request, from: Arc<Connection>) -> BoxFuture<'static, Response>;
+}
+
 /// Connection and request slots, shared out among callers.
 #[derive(Clone, Debug)]
 pub struct Slots {
@@ -80,6 +92,7 @@ pub struct Listener {
     /// Connections that a shutdown waits for.
     tracker: TaskTracker,
     router: Router,
+    shortcut: Option<Arc<dyn Shortcut>>,
     tls: Arc<watch::Sender<Option<TlsAcceptor>>>,
     http: Arc<Builder<TokioExecutor>>,
     /// Cancelled to accept no more connections, and to end the existing ones once their requests
@@ -110,7 +123,9 @@ impl Listener {
         Self {
             limits,
             tracker,
-            router,
+            // Without a state, axum builds the layers of a route anew for each request.
+            router: router.with_state(()),
+            shortcut: None,
             tls,
             http,
             closing,
@@ -127,6 +142,11 @@ impl Listener {
         let streams = u32::try_from(streams).unwrap_or(u32::MAX).max(MAX_STREAMS);
         Arc::make_mut(&mut self.http).http2().max_concurrent_streams(streams);
         self
+    }
+
+    #[must_use]
+    pub fn with_shortcut(self, shortcut: Arc<dyn Shortcut>) -> Self {
+        Self { shortcut: Some(shortcut), ..self }
     }
 
     /// Reports each TLS handshake that either side refuses.
@@ -173,7 +193,11 @@ impl Listener {
             };
             let (server, abort) = (self.clone(), self.abort.clone());
             self.tracker.spawn(async move {
-                abort.run_until_cancelled(server.serve(connection, stream)).await;
+                tokio::select! {
+                    biased;
+                    () = seldom(abort.cancelled()) => {}
+                    () = server.serve(connection, stream) => {}
+                }
             });
         }
     }
@@ -223,22 +247,28 @@ impl Listener {
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         round_trip: Duration,
     ) {
-        let (router, shared) = (self.router.clone(), Arc::clone(&connection));
+        let router = self.router.clone();
+        let shortcut = self.shortcut.clone();
+        let shared = Arc::clone(&connection);
         let service = service_fn(move |request: hyper::Request<Incoming>| {
             let mut request: Request = request.map(Body::new);
+            if let Some(shortcut) = shortcut.as_ref().filter(|it| it.takes(&request)) {
+                return Either::Left(shortcut.answer(request, Arc::clone(&shared)).map(Ok));
+            }
             request.extensions_mut().insert(ConnectInfo(shared.from));
             request.extensions_mut().insert(Arc::clone(&shared));
-            router.clone().call(request)
+            Either::Right(router.clone().call(request))
         });
         let idle_timeout = match connection.purpose {
             Purpose::HealthChecks => HEALTH_CHECK_IDLE_TIMEOUT,
             Purpose::Clients | Purpose::Operations => self.limits.idle_timeout,
         };
         let mut serving = pin!(self.http.serve_connection(TokioIo::new(stream), service));
+        let unwanted = self.closing.run_until_cancelled(connection.wait_until_idle(idle_timeout));
         tokio::select! {
+            biased;
+            () = seldom(unwanted) => {}
             _ = serving.as_mut() => return,
-            () = connection.wait_until_idle(idle_timeout) => {}
-            () = self.closing.cancelled() => {}
         }
         // HTTP/2 announces the shutdown, so that requests already on their way are not lost.
         serving.as_mut().graceful_shutdown();
@@ -251,6 +281,12 @@ impl Listener {
             () = abandoned => {}
         }
     }
+}
+
+/// Awaits a rare event, and polls it only when it has woken the task itself. Each request wakes its
+/// connection several times, and to poll a token takes a lock that all connections share.
+async fn seldom(event: impl Future) {
+    FuturesUnordered::from_iter([event]).next().await;
 }
 
 impl std::fmt::Debug for Listener {

@@ -20,9 +20,6 @@ pub(crate) const STEPS_BETWEEN_LOOKS: i32 = 16;
 /// Time between two looks at the disks and the memory. Little is written in it.
 const MEASURE_PAUSE: Duration = Duration::from_micros(500);
 
-/// Size of the changed pages that SQLite keeps in its cache by default, before it writes any.
-const CACHE_BYTES: u64 = 2 << 20;
-
 /// What one write may take.
 #[derive(Clone)]
 pub(crate) struct Budget {
@@ -194,7 +191,7 @@ impl State {
         let Some((before, now)) = before.spaces.zip(spaces) else { return };
         let lost = before.store.free_bytes.saturating_sub(now.store.free_bytes);
         self.peak_bytes = self.peak_bytes.max(lost);
-        self.check_disk(lost, CACHE_BYTES);
+        self.check_disk(lost, disks::CACHE_BYTES);
 
         let lost = before.temporary.free_bytes.saturating_sub(now.temporary.free_bytes);
         if lost > usable(self.room.temporary_bytes) {

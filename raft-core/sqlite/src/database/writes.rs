@@ -9,7 +9,9 @@ use sha2::{Digest as _, Sha256};
 
 use crate::authorizer::Author;
 use crate::batch::{Batch, Explain};
-use crate::database::command::{Call, Command, Compiled, Reply, Steps, Verdict, Write, Writes};
+use crate::database::command::{
+    Call, Command, Compiled, Reply, Step, Steps, Verdict, Write, Writes,
+};
 use crate::database::execution::{Execution, Proposer, READ_BYTES_MAX};
 use crate::database::machine::Statements;
 use crate::error::Rejected;
@@ -17,6 +19,7 @@ use crate::guards::Guards;
 use crate::limits::{self, Limit};
 use crate::machine::{Input, Kind, Seed};
 use crate::store::Store;
+use crate::syntax;
 use crate::terms::{Occasion, Terms};
 
 /// Is the [`Apply`](crate::batch::Apply) of a `Database`.
@@ -128,7 +131,8 @@ fn one(
     at: &Occasion,
 ) -> Result<Verdict> {
     let now_unix_ms = write.now_unix_ms.unwrap_or(at.circumstances.date_unix_ms);
-    let terms = Terms { now_unix_ms, ..terms_of(&write, at.position) };
+    let is_plain = !write.is_tried && is_plain(&write.steps);
+    let terms = Terms { now_unix_ms, is_plain, ..terms_of(&write, at.position) };
     let mut execution = Execution::of_list(proposer, value_bytes(&write, batch.guards));
     let Write { steps, is_tried, closure, .. } = write;
     let is_closure = closure.is_some();
@@ -162,6 +166,15 @@ fn one(
         Rejected::Sqlite(ffi::SQLITE_TOOBIG) if !is_tried => Verdict::NeedsTurn,
         reason => Verdict::Rejected(reason),
     }))
+}
+
+/// Returns whether steps do the same with and without a savepoint around them. One that they leave
+/// open would otherwise outlast their write.
+fn is_plain(steps: &Steps) -> bool {
+    let uses_savepoints =
+        |text: &String| matches!(syntax::verb(text).as_str(), "savepoint" | "release" | "rollback");
+    steps.list.iter().all(|step| matches!(step, Step::Run(_) | Step::LastRowId))
+        && !steps.texts.iter().any(uses_savepoints)
 }
 
 fn proposer(batch: &Batch<'_>, compiled: Compiled, is_other_program: bool) -> Proposer {

@@ -1,7 +1,8 @@
 //! The feed of changed rows, and jobs on one member.
 
+use futures_util::future::join_all;
 use raft_core_sqlite::changes::{Change, Changes};
-use raft_core_sqlite::{Error, Service};
+use raft_core_sqlite::{Error, Service, sql};
 use telegraph_test_support::{PATIENCE, until};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -140,4 +141,51 @@ async fn a_job_follows_the_leader_and_a_deposed_one_writes_nothing() {
     }
     while runs.recv().await.unwrap().execute(NOTE, ()).await.is_err() {}
     assert_eq!(ask(&team.members[0], "SELECT count(*) FROM notes").await, "2");
+}
+
+/// A batch is first tried without savepoints, which a virtual table would prevent.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_fails_halfway_leaves_no_trace_among_the_others_of_its_batch() {
+    const PLAIN: Service = Service::new(
+        "lists",
+        &["CREATE TABLE lists (id INTEGER PRIMARY KEY); CREATE TABLE notes (t)"],
+    );
+    let mut team = Team::of(PLAIN).await;
+    let leader = team.leader().await;
+    let behind = (leader + 1) % 3;
+    team.stop(behind).await;
+
+    let db = team.members[leader].clone();
+    let mut feed = db.changes(["lists", "notes"]);
+    let mut kept = Vec::new();
+    // Enough batches without a failure lie between those with one.
+    for round in 0..60_i64 {
+        let fails = |id: i64| round % 20 == 19 && id % 4 == 1;
+        let write = async |id: i64| {
+            let first = sql("INSERT INTO lists VALUES (?) RETURNING id", [id]);
+            let second = match (fails(id), id % 8) {
+                (true, 1) => sql("INSERT OR FAIL INTO lists VALUES (-?1), (?1)", [id]),
+                (true, _) => sql("DELETE FROM lists WHERE id = ?", [id]).expect_rows(2),
+                (false, _) => sql("SELECT changes()", ()),
+            };
+            assert_eq!(db.transaction([first, second]).await.is_err(), fails(id), "{id}");
+        };
+        let ids = round * 8..round * 8 + 8;
+        join_all(ids.clone().map(write)).await;
+        kept.extend(ids.filter(|id| !fails(*id)));
+    }
+
+    db.execute(NOTE, ()).await.unwrap();
+    let mut followed = until_note(&mut feed).await;
+    let mut expected = Vec::from_iter(kept.iter().map(|id| format!("Inserted lists {id}")));
+    followed.sort();
+    expected.sort();
+    assert_eq!(followed, expected);
+
+    team.start(behind, PLAIN).await;
+    let all = Vec::from_iter(kept.iter().map(i64::to_string)).join(",");
+    for member in &team.members {
+        assert_eq!(ask(member, "SELECT id FROM lists").await, all);
+    }
+    db.compare().await.unwrap();
 }

@@ -19,6 +19,8 @@ use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep_until};
 
+use crate::runtime::gathering::Gathering;
+
 /// Age of a round at which the next one no longer waits for it. tokio's timer may add a
 /// millisecond.
 const HOLD: Duration = Duration::from_millis(1);
@@ -45,6 +47,7 @@ pub(crate) struct Queue<T> {
     waiting: Mutex<Waiting<T>>,
     /// Notified at the first proposal, and at the one that fills a round.
     grown: Notify,
+    pub(crate) callers: Gathering,
 }
 
 struct Waiting<T> {
@@ -72,7 +75,7 @@ impl<T> Queue<T> {
     pub(crate) fn new() -> Queue<T> {
         let waiting =
             Waiting { proposals: Vec::new(), bytes: 0, has_batch: false, is_closed: false };
-        Queue { waiting: Mutex::new(waiting), grown: Notify::new() }
+        Queue { waiting: Mutex::new(waiting), grown: Notify::new(), callers: Gathering::default() }
     }
 
     /// Adds a proposal of that size. Returns `false` if the queue is closed.
@@ -174,8 +177,12 @@ impl<'q, T> Rounds<'q, T> {
         if !is_alone {
             self.gather().await;
         }
+        if !self.queue.is_full() {
+            self.queue.callers.complete().await;
+        }
 
         let proposals = self.queue.lock().take();
+        self.queue.callers.begin_next(proposals.len());
         let (under_way, ended) = oneshot::channel();
         self.last = Some(LastRound { began: Instant::now(), proposals: proposals.len(), ended });
         (proposals, under_way)

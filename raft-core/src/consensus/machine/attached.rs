@@ -16,7 +16,7 @@ use crate::state_machine::{
     Declaration, Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader,
     SnapshotWriter, StoreDisk,
 };
-use crate::state_machine::{MachineInternals, typed_support};
+use crate::state_machine::{ImageCheck, MachineInternals, typed_support};
 use crate::types::level::Level;
 use crate::types::obstacle::Obstacle;
 use crate::types::store_link::{StoreLink, TableSum};
@@ -173,6 +173,10 @@ where
 }
 
 impl<L> MachineInternals for Attached<L> {
+    fn defer_image_check(&mut self) -> Option<ImageCheck> {
+        self.machine.internal().defer_image_check()
+    }
+
     fn link_to(&mut self, link: Arc<StoreLink>) -> Result<bool, MachineError> {
         self.machine.internal().link_to(link)
     }

@@ -21,8 +21,18 @@ use crate::runtime::applying::{catching, install_panic_hook};
 use crate::runtime::blocking::{is_simulated, spawn_blocking};
 use crate::runtime::fatal_error::FatalError;
 use crate::state_machine::typed_support;
-use crate::state_machine::{KeyValue, MachineError, OnDiskStateMachine, SnapshotWriter, StoreDisk};
+use crate::state_machine::{
+    ImageCheck, KeyValue, MachineError, OnDiskStateMachine, SnapshotWriter, StoreDisk,
+};
 use crate::types::typed_support::{FreesSpace, TypedSupport};
+
+/// One state of the machine.
+pub(crate) struct Captured {
+    pub(crate) records: Vec<KeyValue>,
+    pub(crate) image: SnapshotWriter,
+    /// Whoever keeps the image must run this on it.
+    pub(crate) check: Option<ImageCheck>,
+}
 
 /// Maximum number of queued jobs. openraft submits one at a time, in addition to a possible
 /// snapshot.
@@ -145,20 +155,26 @@ impl Machine {
         result.await.map_err(|_| gone())?
     }
 
-    /// Captures the records and an image of the same state, once the last image is written or
+    /// Captures the records and an image of the same state, once the last image is checked or
     /// dropped. It is a single job, so that no entry is applied between the two.
-    pub(crate) async fn capture(
-        &self,
-    ) -> io::Result<Result<(Vec<KeyValue>, SnapshotWriter), MachineError>> {
-        let only_image = Arc::clone(&self.image).lock_owned().await;
+    pub(crate) async fn capture(&self) -> io::Result<Result<Captured, MachineError>> {
+        let only_image = Arc::new(Arc::clone(&self.image).lock_owned().await);
         self.run(move |machine| {
             let records = machine.records()?;
+            let check = machine.internal().defer_image_check().map(|check| -> ImageCheck {
+                let only_image = Arc::clone(&only_image);
+                Box::new(move |bytes| {
+                    let _only_image = only_image;
+                    check(bytes)
+                })
+            });
+
             let image = machine.snapshot()?;
             let guarded: SnapshotWriter = Box::new(move |to| {
                 let _only_image = only_image;
                 image(to)
             });
-            Ok((records, guarded))
+            Ok(Captured { records, image: guarded, check })
         })
         .await
     }

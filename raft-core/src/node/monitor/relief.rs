@@ -9,7 +9,7 @@ use raft_core_base::log::LogStore;
 use tokio::time::sleep;
 
 use crate::consensus::Engine;
-use crate::consensus::machine::worker::Machine;
+use crate::consensus::machine::worker::{Captured, Machine};
 use crate::runtime::blocking::spawn_blocking;
 
 /// Pause after an attempt, which may have encoded much of the state.
@@ -65,7 +65,7 @@ pub(super) async fn run(engine: Engine, machine: Machine, log: Arc<dyn LogStore>
 
 /// Returns the size of a snapshot, if that is at most `limit`. The image is not written to disk.
 async fn size_within(machine: &Machine, limit: u64) -> io::Result<Option<u64>> {
-    let (records, image) = machine.capture().await?.map_err(io::Error::other)?;
+    let Captured { records, image, .. } = machine.capture().await?.map_err(io::Error::other)?;
     let measure = move || {
         let record_bytes = records.iter().map(|(key, value)| (key.len() + value.len()) as u64);
         let mut room = Room { left: limit.checked_sub(record_bytes.sum()) };

@@ -27,7 +27,7 @@ pub(crate) fn write(
         // The head has the length and checksum of the body, which therefore goes to a file first.
         let scratch = to.with_added_extension("importing");
         let written = SnapshotDir::open(Arc::new(RealDisk), &scratch)
-            .and_then(|directory| directory.build_unlisted(meta, u64::MAX, body))
+            .and_then(|directory| directory.build_unlisted(meta, u64::MAX, body, |_| Ok(())))
             .and_then(|snapshot| copy(snapshot, lineage, aside));
         // It is empty, and does no harm if it stays.
         let _ = std::fs::remove_dir(scratch);

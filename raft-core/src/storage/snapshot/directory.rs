@@ -147,9 +147,21 @@ impl SnapshotDir {
         meta: SnapshotMeta,
         write: impl FnOnce(&mut dyn Write) -> Result<(), E>,
     ) -> Result<SnapshotFile, E> {
+        self.build_checked(meta, write, |_| Ok(()))
+    }
+
+    /// Works like [`build`](SnapshotDir::build), and discards a file that fails `check`.
+    pub(crate) fn build_checked<E: From<io::Error>>(
+        &self,
+        meta: SnapshotMeta,
+        write: impl FnOnce(&mut dyn Write) -> Result<(), E>,
+        check: impl FnOnce(&SnapshotFile) -> Result<(), E>,
+    ) -> Result<SnapshotFile, E> {
         let path = self.temporary("building");
         let unfinished = RemoveOnDrop { path: &path, directory: self };
-        let built = self.publish(self.write_file(&path, meta, u64::MAX, write)?)?;
+        let file = self.write_file(&path, meta, u64::MAX, write)?;
+        check(&file)?;
+        let built = self.publish(file)?;
         std::mem::forget(unfinished);
         Ok(built)
     }
@@ -161,11 +173,13 @@ impl SnapshotDir {
         meta: SnapshotMeta,
         limit: u64,
         write: impl FnOnce(&mut dyn Write) -> Result<(), E>,
+        check: impl FnOnce(&SnapshotFile) -> Result<(), E>,
     ) -> Result<OpenSnapshot, E> {
         let path = self.temporary("building");
         let _unlisted = RemoveOnDrop { path: &path, directory: self };
         let file = self.write_file(&path, meta, limit, write)?;
         file.verify()?;
+        check(&file)?;
         Ok(OpenSnapshot { body: Box::new(file.body_from(0)?), file })
     }
 

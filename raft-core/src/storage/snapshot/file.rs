@@ -88,6 +88,14 @@ impl SnapshotFile {
         let rest = self.meta.length.saturating_sub(offset);
         Ok(BufReader::with_capacity(BLOCK_BYTES, file.take(rest)))
     }
+
+    /// Shows the state machine's part of the body as one slice.
+    pub(crate) fn with_image<T>(&self, look: impl FnOnce(&[u8]) -> T) -> io::Result<T> {
+        let contents = self.disk.open(&self.path)?.contents()?;
+        let start = self.body.saturating_add(self.meta.session_bytes) as usize;
+        let image = contents.get(start..).ok_or(io::ErrorKind::UnexpectedEof)?;
+        Ok(look(image))
+    }
 }
 
 impl PartialEq for SnapshotFile {

@@ -53,8 +53,12 @@ const NAMED: [Named; 10] = [
     Named {
         words: &["unsafe"],
         below: EVERYWHERE,
-        allowed: &["raft-core/sim/src/system.rs", "raft-core/sqlite/src/raw.rs"],
-        why: "only simulations need it, and the few calls of SQLite that rusqlite lacks",
+        allowed: &[
+            "raft-core/base/src/disk/real.rs",
+            "raft-core/sim/src/system.rs",
+            "raft-core/sqlite/src/raw.rs",
+        ],
+        why: "only mapped files, simulations and the calls of SQLite that rusqlite lacks need it",
     },
     Named {
         words: &["sled"],

@@ -15,13 +15,13 @@ use crate::consensus::adapter::types::{Snapshot, SnapshotMeta, TypeConfig, posit
 use crate::consensus::adapter::wire::{
     Malformed, read_log_id_option, read_position, read_stored, wire_log_id, wire_stored,
 };
-use crate::consensus::machine::worker::Machine;
+use crate::consensus::machine::worker::{Captured, Machine};
 use crate::consensus::records::engine_records::EngineState;
 use crate::consensus::sessions::keys::encoded::EncodedKeys;
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::fatal_error::FatalError;
 use crate::runtime::ownership::Ownership;
-use crate::state_machine::{KeyValue, MachineError, SnapshotWriter};
+use crate::state_machine::{ImageCheck, KeyValue, MachineError, SnapshotWriter};
 use crate::storage::replies::ReplyStore;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::{OpenSnapshot, SNAPSHOT_VERSION, SnapshotFile};
@@ -99,7 +99,7 @@ impl SnapshotBuild {
         }
 
         let captured = self.capture().await?;
-        let (meta, body) = captured.map_err(|error| failed(&self.fatal_error, error))?;
+        let (meta, body, _) = captured.map_err(|error| failed(&self.fatal_error, error))?;
         let ownership = self.snapshots.ownership.clone();
         blocking(move || {
             // An image that fails counts as far as it got, so that an attempt meets its error.
@@ -128,16 +128,18 @@ impl SnapshotBuild {
     /// Writes an image of at most `limit` bytes, which does not become the node's snapshot. No
     /// failure of it stops the node.
     pub(crate) async fn image(&self, limit: u64) -> Result<OpenSnapshot, MachineError> {
-        let (meta, body) = self.capture().await??;
+        let (meta, body, check) = self.capture().await??;
         let snapshots = self.snapshots.clone();
-        blocking(move || Ok(snapshots.build_unlisted(meta, limit, body))).await?
+        blocking(move || Ok(snapshots.build_unlisted(meta, limit, body, on_file(check)))).await?
     }
 
-    /// Captures the state. Returns its description, and the writer of its sessions and image.
+    /// Captures the state. Returns its description, the writer of its sessions and image, and the
+    /// check of that image.
     async fn capture(
         &self,
-    ) -> io::Result<Result<(proto::SnapshotMeta, SnapshotWriter), MachineError>> {
-        let (records, image) = match self.machine.capture().await? {
+    ) -> io::Result<Result<(proto::SnapshotMeta, SnapshotWriter, Option<ImageCheck>), MachineError>>
+    {
+        let Captured { records, image, check } = match self.machine.capture().await? {
             Ok(captured) => captured,
             Err(error) => return Ok(Err(error)),
         };
@@ -161,12 +163,12 @@ impl SnapshotBuild {
             engine_state.sessions.write(&mut to)?;
             image(&mut to)
         };
-        Ok(Ok((meta, Box::new(body))))
+        Ok(Ok((meta, Box::new(body), check)))
     }
 
     async fn build(&self) -> io::Result<Snapshot> {
         let began = Instant::now();
-        let (meta, body) =
+        let (meta, body, check) =
             self.capture().await?.map_err(|error| failed(&self.fatal_error, error))?;
         let at = meta.last_applied.map(read_position).unwrap_or_default();
         // The commands in a snapshot are never applied again, so their replies must be durable.
@@ -175,7 +177,8 @@ impl SnapshotBuild {
         }
 
         let snapshots = self.snapshots.clone();
-        let written = blocking(move || Ok(snapshots.build(meta, body))).await?;
+        let written =
+            blocking(move || Ok(snapshots.build_checked(meta, body, on_file(check)))).await?;
         if let Some(image) = written.as_ref().err().and_then(MachineError::unreadable_image) {
             self.observer.snapshot_unreadable(at, &image.why);
             return Ok(self.no_snapshot());
@@ -197,6 +200,11 @@ impl SnapshotBuild {
         let snapshot = self.snapshots.without_body(proto::SnapshotMeta::default());
         Snapshot { meta: SnapshotMeta::default(), snapshot }
     }
+}
+
+/// Lets the check of an image read it from the snapshot's file.
+fn on_file(check: Option<ImageCheck>) -> impl FnOnce(&SnapshotFile) -> Result<(), MachineError> {
+    move |file| check.map_or(Ok(()), |check| file.with_image(check)?)
 }
 
 /// Counts bytes, and discards them. It fails once the node has released its directory.
