@@ -52,6 +52,7 @@ async fn without_a_leader_people_are_found_and_changes_are_refused_as_not_done()
         async || last.send_request("POST", "/heartbeat", token, Some(alice.heartbeat_body())).await;
     until("heartbeats are refused", async || beat().await.status == 503).await;
     assert_eq!(beat().await.kind(), "no-leader");
+    assert_eq!(last.send_request("GET", "/users/bob", token, None).await.kind(), "no-leader");
     let before = last.manager.reader().digest().unwrap();
     // Sent together, because each one waits for a leader until its deadline.
     let moved = alice.reconnect_body(9, &alice.address_statement("127.0.0.1:9"));

@@ -15,12 +15,17 @@ pub(crate) const MAX_USERS: usize = 100;
 impl Api {
     /// Returns the account with a username.
     pub(crate) fn look_up(&self, username: &Username) -> Result<Account, ApiError> {
-        self.reader.account_by_name(username)?.ok_or(ApiError::UnknownUser)
+        self.reader.account_by_name(username)?.ok_or_else(|| self.not_found())
     }
 
     /// Returns the account with an account id.
     pub(crate) fn look_up_id(&self, account_id: &AccountId) -> Result<Account, ApiError> {
-        self.reader.account(account_id)?.ok_or(ApiError::UnknownUser)
+        self.reader.account(account_id)?.ok_or_else(|| self.not_found())
+    }
+
+    /// A manager that is cut off cannot know whether the others have registered the account.
+    fn not_found(&self) -> ApiError {
+        if self.presence.is_cut_off() { ApiError::NoLeader } else { ApiError::UnknownUser }
     }
 
     /// Returns a page of the accounts that are online, by name, and whether there are more.

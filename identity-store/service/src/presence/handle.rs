@@ -139,14 +139,15 @@ impl PresenceHandle {
         if self.put([(account, update)]) > 0 {
             return Err(Undeliverable::InboxFull);
         }
+        if self.is_cut_off() { Err(Undeliverable::CutOff) } else { Ok(()) }
+    }
 
-        // An election takes less than this, and must not send all clients to the other managers.
-        // The client's lease outlasts this time and two of its intervals.
+    /// Returns whether this manager has reached no leader for longer than an election takes.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        // An election must not send all clients to the other managers. A client's lease outlasts
+        // this time and two of its intervals.
         let grace = self.shared.lease / 5;
-        match *self.shared.cut_off_since() {
-            Some(since) if since.elapsed() > grace => Err(Undeliverable::CutOff),
-            _ => Ok(()),
-        }
+        self.shared.cut_off_since().is_some_and(|since| since.elapsed() > grace)
     }
 
     /// Returns the number of updates that did not fit.
