@@ -138,6 +138,8 @@ fn an_idle_client_leaves_a_manager_that_is_cut_off_and_stays_online() {
         assert!(managers.register(name));
         let _client = managers.keep_online(name);
         wait_until("the client to be online", PATIENCE, || managers.shows_online(2, name));
+        // It is idle only once its announcement has been answered, and it then takes commands.
+        managers.client(name).run(&["status"]);
 
         managers.network.separate(1, &[2, 3]);
         managers.await_unready(1);
@@ -145,7 +147,9 @@ fn an_idle_client_leaves_a_manager_that_is_cut_off_and_stays_online() {
         // A new leader grants one lease, so only the second shows that heartbeats arrive.
         let end = Instant::now() + 2 * LEASE;
         while Instant::now() < end {
-            assert!(managers.shows_online(2, name), "{name} has gone offline");
+            let left = end - Instant::now();
+            let is_online = managers.shows_online(2, name);
+            assert!(is_online, "{name} is offline with {left:?} left: {}", managers.overview(2));
         }
 
         managers.network.join(1, &[2, 3]);
