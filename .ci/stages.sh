@@ -316,7 +316,7 @@ stage_operator() {
   [[ -w /dev/fuse ]] || missing "access to /dev/fuse"
   timeout --kill-after 60 1500 tests/system/hosted.sh 1
   timeout --kill-after 60 600 tests/system/hosted.sh --kills 1 4 tables
-  timeout --kill-after 60 600 tests/system/hosted.sh --kills 1 4 sqlite
+  timeout --kill-after 60 600 tests/system/hosted.sh --kills 1 4 closures
   timeout --kill-after 60 600 tests/system/hosted.sh --power-losses 1 8 tables
   timeout --kill-after 60 900 tests/system/hosted.sh --power-losses 1 11 sqlite
   timeout --kill-after 60 900 tests/system/hosted.sh --unsynced

@@ -8,7 +8,7 @@
 #   continue.sh operator [N]       runs a hosted service with the next N seeds of an operator's mistakes (30)
 #   continue.sh table-losses [N]   cuts the power of a hosted service on tables N times (50)
 #   continue.sh table-kills [N]    kills its nodes N times (50)
-#   continue.sh sqlite-losses [N]  cuts the power of a service on SQLite N times (50)
+#   continue.sh sqlite-losses [N]  cuts the power of a service with closures on SQLite N times (50)
 #   continue.sh sqlite-kills [N]   kills its nodes N times (50)
 #   continue.sh inputs [N]         fuzzes the decoders with N inputs (10,000,000)
 #   continue.sh soak-minutes [N]   runs the real programs for N minutes, and watches what they use (120)
@@ -121,8 +121,8 @@ hosted() {
 
 table-losses() { hosted --power-losses "$@"; }
 table-kills() { hosted --kills "$@"; }
-sqlite-losses() { hosted --power-losses "$@" sqlite; }
-sqlite-kills() { hosted --kills "$@" sqlite; }
+sqlite-losses() { hosted --power-losses "$@" closures; }
+sqlite-kills() { hosted --kills "$@" closures; }
 
 inputs() {
   tests/fuzz/fuzz.sh --seed "$1" --inputs "$2" | tee "$output" || failed=1

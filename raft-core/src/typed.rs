@@ -5,7 +5,8 @@
 //!   [`OnDiskStateMachine`](crate::state_machine::OnDiskStateMachine); `shared.rs` keeps the
 //!   state, and `image.rs` writes and checks its snapshots.
 //! - `protocol.rs`, `handle.rs`, `session.rs`, `lead_handle.rs`, `subscription.rs`: the calls that
-//!   also serve tables on disk. `lead.rs` adds reads of a state in memory to a leader's task.
+//!   also serve tables on disk. They share `preparer.rs`. `lead.rs` adds reads of a state in memory
+//!   to a leader's task.
 //! - `import.rs`: turns such a state, or a store, into a backup.
 //!
 //! May use `consensus`, `error`, `node`, `reads`, `runtime`, `state_machine`, `storage`,
@@ -17,6 +18,7 @@ mod image;
 pub(crate) mod import;
 pub(crate) mod lead;
 pub(crate) mod lead_handle;
+mod preparer;
 pub(crate) mod protocol;
 pub(crate) mod queries;
 pub(crate) mod session;

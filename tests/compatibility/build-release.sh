@@ -20,7 +20,7 @@ add_programs() {
   install -D "$services/numbers/node.rs" "$crates/host/examples/numbers/node.rs"
   [[ -d $crates/sqlite ]] || return 0
   install -D "$services/numbers/sqlite.rs" "$crates/sqlite/examples/sqlite_numbers/main.rs"
-  install -D "$services/numbers/node.rs" "$crates/sqlite/examples/sqlite_numbers/node.rs"
+  install -t "$crates/sqlite/examples/sqlite_numbers" "$services"/numbers/{node,table}.rs
   cp -rn tests/compatibility/examples "$release/source/tests/compatibility"
 }
 

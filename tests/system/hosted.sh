@@ -8,11 +8,11 @@
 #   hosted.sh --power-losses SEED N [STATE]   does the same with power losses, and needs /dev/fuse
 #   hosted.sh --unsynced        the power losses must damage SQLite if its syncs do nothing, as with `synchronous = OFF`
 #
-# STATE is `tables` (the default) or `sqlite`. An upgrade also takes `memory`.
+# STATE is `tables` (the default), `sqlite` or `closures`. An upgrade takes `memory` in place of the last.
 # NEMESIS_PROGRAM names another build of tests/numbers.rs. nemesis.rs lists the other variables.
 set -euo pipefail
 modes='--find-bugs|--unsynced|--upgrade( (memory|tables|sqlite))?'
-modes+='|--(kills|power-losses) [0-9]+ [1-9][0-9]*( (tables|sqlite))?|[0-9]+( [1-9][0-9]*)?'
+modes+='|--(kills|power-losses) [0-9]+ [1-9][0-9]*( (tables|sqlite|closures))?|[0-9]+( [1-9][0-9]*)?'
 if [[ ! $* =~ ^($modes)?$ ]]; then
   sed -n '2,12s/^# \?//p' "$0" >&2
   exit 2
@@ -23,8 +23,8 @@ work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT
 
 # The programs are copied, so that a build during the run does not change them.
-cargo build --locked --test={faults,numbers,sqlite_numbers} --message-format json-render-diagnostics >"$work/built"
-for name in faults numbers sqlite_numbers; do
+cargo build --locked --test={faults,numbers,sqlite_numbers,closure_numbers} --message-format json-render-diagnostics >"$work/built"
+for name in faults numbers sqlite_numbers closure_numbers; do
   cp "$(sed -n "s|.*\"executable\":\"\([^\"]*/$name-[0-9a-f]*\)\".*|\1|p" "$work/built")" "$work/$name"
 done
 "$work/faults" --quiet hosted::record::
@@ -54,6 +54,7 @@ use_state() {
   name=numbers
   export NEMESIS_STATE=$1 NEMESIS_PROGRAM=${given:-$work/numbers} NEMESIS_PAUSE_MS=${NEMESIS_PAUSE_MS:-50}
   [[ $1 != sqlite ]] || name=sqlite_numbers NEMESIS_PROGRAM=$work/sqlite_numbers
+  [[ $1 != closures ]] || NEMESIS_STATE=sqlite NEMESIS_PROGRAM=$work/closure_numbers
 }
 
 # Demands that an incident, or the test in the third argument, ends with an anomaly.

@@ -157,7 +157,7 @@ impl Error {
     pub fn is_unavailable(&self) -> bool {
         match self {
             _ if self.may_have_happened() => false,
-            Error::NotMigrated(_) => true,
+            Error::NotMigrated(_) | Error::Command(CommandError::NotMigrated { .. }) => true,
             Error::Read(error) => !matches!(error, ReadError::LostPosition(_)),
             Error::Command(CommandError::Propose(error)) => !matches!(
                 error,

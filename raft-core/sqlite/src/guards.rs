@@ -130,14 +130,14 @@ impl Watch {
 #[derive(Clone)]
 pub(crate) struct Guards {
     watch: Arc<Mutex<Watch>>,
-    /// The functions of `connect` that are not declared deterministic.
+    /// The functions of `connect` and of FTS that may differ between the members.
     pub(crate) undeclared: Arc<[String]>,
 }
 
 impl Guards {
     pub(crate) fn install(db: &mut Connection) -> Result<Guards> {
-        let mut added = additions::functions(db)?;
-        added.retain(|it| !it.is_deterministic && !is_replaced(&it.name));
+        let mut added = additions::undeclared_functions(db)?;
+        added.retain(|it| !is_replaced(&it.name));
         let undeclared = added.into_iter().map(|function| function.name).collect();
         let guards = Guards { watch: Arc::default(), undeclared };
 

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use raft_core::command::{Handle, KeyedAnswer, KeyedRequest, Protocol as _};
-use raft_core::error::{MachineError, StartError};
+use raft_core::command::{Handle, KeyedAnswer, KeyedRequest};
+use raft_core::error::{CommandError, MachineError, StartError};
 use raft_core::{Answer, Node, NodeBuilder, Position, ReadLevel};
 use rusqlite::Connection;
 use tokio::sync::watch;
@@ -29,7 +29,8 @@ const TEXT_WAIT: Duration = Duration::from_secs(1);
 /// handle is dropped.
 ///
 /// It dereferences to a [`Handle`], which has sessions, batches, subscriptions and the [`Node`].
-/// Its calls take an [`Input`], and do not wait for migrations.
+/// Its calls take an [`Input`], and return a [`Rejected`] within the reply. Every proposal first
+/// waits for the migration that its command [needs](SqliteMachine::version_of).
 pub struct SqliteNode<M> {
     handle: Handle<Store<M>>,
     pub(crate) progress: watch::Receiver<Progress>,
@@ -84,16 +85,16 @@ impl<M: SqliteMachine> Store<M> {
 }
 
 impl<M: SqliteMachine> SqliteNode<M> {
-    /// Proposes a command that does no harm twice, like [`Handle::propose`]. It first waits for the
-    /// migration that the command [needs](SqliteMachine::version_of).
+    /// Proposes a command that does no harm twice, like [`Handle::propose`]. A rejection becomes an
+    /// error, with SQLite's text.
     pub async fn propose(
         &self,
         command: impl Into<Input<M::Command>>,
         timeout: Duration,
     ) -> Result<Answer<M::Reply>, Error> {
         let input = command.into();
-        let left = self.wait_for_migration(&input, timeout).await?;
-        let Answer { position, value } = self.handle.propose(&input, left).await?;
+        let outcome = self.handle.propose(&input, timeout).await;
+        let Answer { position, value } = outcome.map_err(|error| self.failure(error))?;
         Ok(Answer { position, value: self.explained(position, value).await? })
     }
 
@@ -106,9 +107,9 @@ impl<M: SqliteMachine> SqliteNode<M> {
         timeout: Duration,
     ) -> Result<KeyedAnswer<M::Reply>, Error> {
         let input = command.into();
-        let left = self.wait_for_migration(&input, timeout).await?;
+        let outcome = self.handle.propose_request(request, &input, timeout).await;
         let KeyedAnswer { position, value, replayed, .. } =
-            self.handle.propose_request(request, &input, left).await?;
+            outcome.map_err(|error| self.failure(error))?;
         let value = self.explained(position, value).await?;
         Ok(KeyedAnswer::new(Answer { position, value }, replayed))
     }
@@ -215,15 +216,12 @@ impl<M: SqliteMachine> SqliteNode<M> {
         }
     }
 
-    /// What this member has applied precedes the command in the log. Returns the time that is left.
-    async fn wait_for_migration(
-        &self,
-        input: &Input<M::Command>,
-        timeout: Duration,
-    ) -> Result<Duration, Error> {
-        let (began, needed) = (Instant::now(), Store::<M>::version_of(input));
-        self.wait_for_number(needed, timeout).await?;
-        Ok(timeout.saturating_sub(began.elapsed()))
+    /// Adds what holds a migration back.
+    fn failure(&self, error: CommandError) -> Error {
+        match error {
+            CommandError::NotMigrated { .. } => Error::NotMigrated(self.pending_migration()),
+            other => other.into(),
+        }
     }
 
     /// Returns whether the condition holds in time, and before the node stops.

@@ -61,6 +61,8 @@ pub struct Store<M> {
     effects: Vec<u32>,
     pub(crate) shared: Arc<Shared>,
     pub(crate) progress: watch::Sender<Progress>,
+    /// Number of the last migration, for the engine.
+    migrations: watch::Sender<u32>,
     /// For the migrations that this member proposes.
     seed: Seed,
     /// Why the applied migrations are not those of this build.
@@ -111,6 +113,7 @@ impl<M: SqliteMachine> Store<M> {
         let progress =
             Progress { state: writer.state, tables: writer.tables(), ..Progress::default() };
         let progress = watch::Sender::new(progress);
+        let migrations = watch::Sender::new(writer.state.migrated.number);
         let shared = Arc::new(Shared::new(writer, Disks::new(&file)?));
         Ok(Store {
             _upkeep: Upkeep::start(&file, &shared, progress.subscribe())?,
@@ -120,6 +123,7 @@ impl<M: SqliteMachine> Store<M> {
             file,
             shared,
             progress,
+            migrations,
             seed: new_seed(),
             difference: None,
             failure: None,
@@ -165,11 +169,7 @@ impl<M: SqliteMachine> Store<M> {
     fn follow_migrations(&mut self) -> Result<(), Error> {
         let state = self.state();
         self.announce_tables();
-        self.shared
-            .disks
-            .link
-            .get()
-            .inspect(|link| link.migration.set(state.migrated.number.into()));
+        self.migrations.send_replace(state.migrated.number);
 
         let history = History::read(&self.shared.writer().db)?;
         self.difference = history.check(&self.file.definition).err();
@@ -415,7 +415,7 @@ impl<M: SqliteMachine> MachineInternals for Store<M> {
 
     fn link_to(&mut self, link: Arc<StoreLink>) -> Result<bool, MachineError> {
         indexes::mend(&self.file, link.is_new_build).map_err(|error| self.failed(error))?;
-        link.migration.set(self.state().migrated.number.into());
+        let _ = link.migrations.set(self.migrations.subscribe());
         let _ = self.shared.disks.link.set(link);
         self.measure(&self.shared.writer(), true).map_err(|error| self.failed(error))?;
         Ok(true)

@@ -31,6 +31,10 @@ const CASCADES: &str =
     WHERE t.schema = 'main' AND t.type = 'table' AND k.\"table\" = ?1 COLLATE NOCASE
     AND t.name != ?1 COLLATE NOCASE AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT')";
 
+/// `CREATE TABLE … AS` calls repeated columns `a:1` to `a:4`, and appends random numbers after that.
+const RANDOM_NAMES: &str = "SELECT 1 FROM pragma_table_info(?1) fifth, pragma_table_info(?1) later
+    WHERE fifth.name GLOB '*:4' AND later.name GLOB '*:[0-9][0-9][0-9]*'";
+
 /// The children of the tables that a migration has dropped while foreign keys were on.
 #[derive(Default)]
 pub(crate) struct Children(Vec<Child>);
@@ -81,6 +85,11 @@ pub(crate) fn of_schema(
         let problem = match kind.as_str() {
             "virtual" if LOCAL_TABLES.contains(&inspection::module(&tokens)) => Some(
                 "its module shows one member's pages; query it by its own name in a read".into(),
+            ),
+            "table" if db.prepare(RANDOM_NAMES)?.exists([&name])? => Some(
+                "it has six columns of one name, so SQLite would rename them at random; give each \
+                 its own name with AS"
+                    .into(),
             ),
             "table" | "trigger" => of_calls(&tokens, guards, is_utc),
             _ => None,

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use crate::node::{Node, NodeInternals};
 use crate::types::checked_types::CheckedTypes;
+use crate::types::store_link::StoreLink;
 
 impl Node {
     /// Proposes a command, here or on the leader, and waits until the leader has applied it. If
@@ -83,7 +84,12 @@ impl Node {
         self.running.members.types.as_ref()
     }
 
-    /// Returns their description.
+    /// Returns the link to a store that has taken it.
+    pub(crate) fn store_link(&self) -> Option<&Arc<StoreLink>> {
+        self.running.observer.store.get()
+    }
+
+    /// Returns the description of the types.
     pub(crate) fn schema(&self) -> Option<&Schema> {
         self.types().map(|types| &types.own)
     }

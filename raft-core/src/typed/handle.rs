@@ -21,17 +21,19 @@ use serde::de::DeserializeOwned;
 use crate::node::Node;
 use crate::node::leading::task::LeaderTask;
 use crate::typed::lead_handle::LeadHandle;
-use crate::typed::protocol::{Protocol, checked};
+use crate::typed::preparer::Preparer;
+use crate::typed::protocol::Protocol;
 use crate::typed::session::TypedSession;
 use crate::typed::subscription::TypedSubscription;
 
 /// Handle of a running member with typed commands and replies, wherever it keeps its state. Cheap
 /// to clone. The node halts when the last handle is dropped.
 ///
-/// [`TypedNode`](crate::TypedNode) and the `RedbNode` of `raft-core-redb` dereference to it, and
-/// add their ways to read the state.
+/// [`TypedNode`](crate::TypedNode), `RedbNode` and `SqliteNode` dereference to it, and add their
+/// ways to read the state. On SQLite, each proposal first waits for the migration that it needs.
 pub struct Handle<P> {
     pub(super) node: Node,
+    preparer: Preparer,
     protocol: PhantomData<fn() -> P>,
 }
 
@@ -43,7 +45,7 @@ impl<P: Protocol> Handle<P> {
     /// encoded with `codec` can be read as another one.
     #[must_use]
     pub fn new(node: Node) -> Handle<P> {
-        Handle { node, protocol: PhantomData }
+        Handle { preparer: Preparer::of(&node), node, protocol: PhantomData }
     }
 
     /// Returns the underlying node, for everything that is not typed.
@@ -62,7 +64,7 @@ impl<P: Protocol> Handle<P> {
     /// Encodes a command for the calls of [`node`](Handle::node). Fails if it has no encoding, or
     /// if the members would read it as another command.
     pub fn encode(&self, command: &P::Command) -> Result<Command, CommandError> {
-        checked::<P>(self.node.types().map(|types| &**types), command)
+        self.preparer.encode::<P>(command)
     }
 
     /// Proposes a command and waits until the leader has applied it. The command is then on the
@@ -77,32 +79,36 @@ impl<P: Protocol> Handle<P> {
         command: &P::Command,
         timeout: Duration,
     ) -> Result<Answer<P::Reply>, CommandError> {
-        answered(self.node.propose(self.encode(command)?, timeout).await)
+        let (command, left) = self.preparer.prepare::<P>(command, timeout).await?;
+        answered(self.node.propose(command, left).await)
     }
 
     /// Proposes several commands together to reduce the cost of each, and returns their outcomes in
-    /// order; see [`Node::propose_batch`]. A command that cannot be
-    /// encoded does not affect the others.
+    /// order; see [`Node::propose_batch`]. A command that cannot be encoded does not affect the
+    /// others. On SQLite, they all wait for the last migration that any of them needs.
     pub async fn propose_batch(
         &self,
         commands: &[P::Command],
         timeout: Duration,
     ) -> Vec<Result<Answer<P::Reply>, CommandError>> {
-        let mut outcomes = Vec::with_capacity(commands.len());
+        let mut errors = Vec::with_capacity(commands.len());
         let mut batch = Vec::with_capacity(commands.len());
         for command in commands {
-            // `None` is replaced below with the outcome of the proposal.
-            outcomes.push(match self.encode(command) {
-                Ok(command) => {
-                    batch.push(command);
-                    None
-                }
-                Err(error) => Some(Err(error)),
-            });
+            errors.push(self.encode(command).map(|command| batch.push(command)).err());
         }
-        let mut applied = self.node.propose_batch(batch, timeout).await.into_iter();
-        let fill = |outcome: Option<_>| outcome.or_else(|| applied.next().map(answered));
-        outcomes.into_iter().filter_map(fill).collect()
+
+        let needed = batch.iter().map(|command| command.version).max().unwrap_or(0);
+        let applied = match self.preparer.wait_for_migration(needed, timeout).await {
+            Ok(left) => self.node.propose_batch(batch, left).await,
+            Err(error) => {
+                let refuse = |own: Option<_>| Err(own.unwrap_or_else(|| error.clone()));
+                return errors.into_iter().map(refuse).collect();
+            }
+        };
+
+        let mut applied = applied.into_iter();
+        let outcome = |error: Option<_>| error.map(Err).or_else(|| applied.next().map(answered));
+        errors.into_iter().filter_map(outcome).collect()
     }
 
     /// Proposes a command under an idempotency key. If it is proposed again under the same key, by
@@ -114,9 +120,10 @@ impl<P: Protocol> Handle<P> {
         command: &P::Command,
         timeout: Duration,
     ) -> Result<Answer<P::Reply>, CommandError> {
-        let command = self.encode(command)?;
-        let request = request::of_typed_command(key.into(), &command, self.schema());
-        answered(propose_once(&self.node, request, command, timeout).await)
+        let key = key.into();
+        let (command, left) = self.preparer.prepare::<P>(command, timeout).await?;
+        let request = request::of_typed_command(key, &command, self.schema());
+        answered(propose_once(&self.node, request, command, left).await)
     }
 
     /// Proposes a command once for its key, and refuses another request under that key; see
@@ -127,14 +134,15 @@ impl<P: Protocol> Handle<P> {
         command: &P::Command,
         timeout: Duration,
     ) -> Result<KeyedAnswer<P::Reply>, CommandError> {
-        let applied = self.node.propose_request(request, self.encode(command)?, timeout).await?;
+        let (command, left) = self.preparer.prepare::<P>(command, timeout).await?;
+        let applied = self.node.propose_request(request, command, left).await?;
         Ok(KeyedAnswer::new(applied.answer()?, applied.replayed))
     }
 
     /// Opens a new session. Fails like [`propose`](Handle::propose).
     pub async fn open_session(&self, timeout: Duration) -> Result<TypedSession<P>, CommandError> {
         let session = self.node.open_session(timeout).await?;
-        Ok(TypedSession::new(session, &self.node))
+        Ok(TypedSession::new(session, self.preparer.clone()))
     }
 
     /// Opens a session under a name chosen by the caller; see
@@ -145,7 +153,7 @@ impl<P: Protocol> Handle<P> {
         timeout: Duration,
     ) -> Result<TypedSession<P>, CommandError> {
         let session = self.node.open_session_as(name, timeout).await?;
-        Ok(TypedSession::new(session, &self.node))
+        Ok(TypedSession::new(session, self.preparer.clone()))
     }
 
     /// Resumes a session that was opened earlier; see
@@ -153,7 +161,7 @@ impl<P: Protocol> Handle<P> {
     #[must_use]
     pub fn resume_session(&self, id: SessionId, next_sequence: u64) -> TypedSession<P> {
         let session = self.node.resume_session(id, next_sequence);
-        TypedSession::new(session, &self.node)
+        TypedSession::new(session, self.preparer.clone())
     }
 
     /// Opens a packer for a service that has a variant for packs. `pack` makes that command from
@@ -196,8 +204,8 @@ impl<P: Protocol> Handle<P> {
         &self,
         mut run: impl FnMut(LeadHandle<P>) -> F + Send + 'static,
     ) -> LeaderTask {
-        let types = self.node.types().cloned();
-        self.node.while_leading(move |lead| run(LeadHandle::new(lead, types.clone())))
+        let preparer = self.preparer.clone();
+        self.node.while_leading(move |lead| run(LeadHandle::new(lead, preparer.clone())))
     }
 }
 
@@ -231,7 +239,7 @@ impl<P> AsRef<Node> for Handle<P> {
 
 impl<P> Clone for Handle<P> {
     fn clone(&self) -> Handle<P> {
-        Handle { node: self.node.clone(), protocol: PhantomData }
+        Handle { node: self.node.clone(), preparer: self.preparer.clone(), protocol: PhantomData }
     }
 }
 

@@ -3,28 +3,27 @@
 use std::fmt;
 use std::marker::PhantomData;
 use std::ops::Deref;
-use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_wire::answer::Answer;
 use raft_core_wire::error::CommandError;
 
 use crate::node::leading::lead::Lead;
-use crate::typed::protocol::{Protocol, checked};
-use crate::types::checked_types::CheckedTypes;
+use crate::typed::preparer::Preparer;
+use crate::typed::protocol::Protocol;
 
 /// A [`Lead`] with typed commands, from
 /// [`Handle::while_leading`](crate::command::Handle::while_leading). Cheap to clone; does not keep
 /// the node alive.
 pub struct LeadHandle<P> {
     lead: Lead,
-    types: Option<Arc<CheckedTypes>>,
+    preparer: Preparer,
     protocol: PhantomData<fn() -> P>,
 }
 
 impl<P> LeadHandle<P> {
-    pub(super) fn new(lead: Lead, types: Option<Arc<CheckedTypes>>) -> LeadHandle<P> {
-        LeadHandle { lead, types, protocol: PhantomData }
+    pub(super) fn new(lead: Lead, preparer: Preparer) -> LeadHandle<P> {
+        LeadHandle { lead, preparer, protocol: PhantomData }
     }
 }
 
@@ -35,8 +34,8 @@ impl<P: Protocol> LeadHandle<P> {
         command: &P::Command,
         timeout: Duration,
     ) -> Result<Answer<P::Reply>, CommandError> {
-        let command = checked::<P>(self.types.as_deref(), command)?;
-        Ok(self.lead.propose(command, timeout).await?.answer()?)
+        let (command, left) = self.preparer.prepare::<P>(command, timeout).await?;
+        Ok(self.lead.propose(command, left).await?.answer()?)
     }
 }
 
@@ -50,7 +49,7 @@ impl<P> Deref for LeadHandle<P> {
 
 impl<P> Clone for LeadHandle<P> {
     fn clone(&self) -> LeadHandle<P> {
-        LeadHandle::new(self.lead.clone(), self.types.clone())
+        LeadHandle::new(self.lead.clone(), self.preparer.clone())
     }
 }
 

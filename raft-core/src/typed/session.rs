@@ -2,28 +2,26 @@
 
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_wire::answer::Answer;
 use raft_core_wire::error::CommandError;
 
-use crate::node::Node;
 use crate::node::session::Session;
-use crate::typed::protocol::{Protocol, checked};
-use crate::types::checked_types::CheckedTypes;
+use crate::typed::preparer::Preparer;
+use crate::typed::protocol::Protocol;
 
 /// Client session that applies each command exactly once, regardless of retries, and returns its
 /// first reply. Like [`Session`], but with typed commands; cheap to clone.
 pub struct TypedSession<M> {
     session: Session,
-    types: Option<Arc<CheckedTypes>>,
+    preparer: Preparer,
     machine: PhantomData<fn() -> M>,
 }
 
 impl<M: Protocol> TypedSession<M> {
-    pub(super) fn new(session: Session, node: &Node) -> TypedSession<M> {
-        TypedSession { session, types: node.types().cloned(), machine: PhantomData }
+    pub(super) fn new(session: Session, preparer: Preparer) -> TypedSession<M> {
+        TypedSession { session, preparer, machine: PhantomData }
     }
 
     /// Proposes a command and retries until it has a reply or `timeout` has passed; see
@@ -33,8 +31,8 @@ impl<M: Protocol> TypedSession<M> {
         command: &M::Command,
         timeout: Duration,
     ) -> Result<Answer<M::Reply>, CommandError> {
-        let command = checked::<M>(self.types.as_deref(), command)?;
-        Ok(self.session.propose(command, timeout).await?.answer()?)
+        let (command, left) = self.preparer.prepare::<M>(command, timeout).await?;
+        Ok(self.session.propose(command, left).await?.answer()?)
     }
 
     /// Returns the underlying session, with its id and the sequence number of its next command.
@@ -48,7 +46,7 @@ impl<M> Clone for TypedSession<M> {
     fn clone(&self) -> TypedSession<M> {
         TypedSession {
             session: self.session.clone(),
-            types: self.types.clone(),
+            preparer: self.preparer.clone(),
             machine: PhantomData,
         }
     }

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::{fmt, io};
 
 use raft_core_base::disk::{Disk as _, RealDisk};
@@ -50,8 +50,8 @@ pub struct StoreLink {
     pub bytes: Gauge,
     /// Size of its own write-ahead log.
     pub wal_bytes: Gauge,
-    /// Number of its last migration.
-    pub migration: Gauge,
+    /// Number of its last migration, for which typed proposals wait.
+    pub migrations: OnceLock<watch::Receiver<u32>>,
     room: Mutex<Option<Room>>,
     /// Whether the node is about to stop, after which it may come back with another build.
     pub(crate) is_leaving: AtomicBool,
@@ -71,7 +71,7 @@ impl StoreLink {
             turns: CounterFamily::new("cause", &CAUSES),
             bytes: Gauge::default(),
             wal_bytes: Gauge::default(),
-            migration: Gauge::default(),
+            migrations: OnceLock::new(),
             room: Mutex::default(),
             is_leaving: AtomicBool::new(false),
             doubted: watch::Sender::new(0),

@@ -169,6 +169,15 @@ pub enum CommandError {
     /// The command or its reply would be read wrong. Nothing was proposed.
     #[error("the command was not proposed, because the types differ from the members': {0}")]
     Schema(#[from] Box<SchemaChange>),
+    /// This member's SQLite has not had a migration that the command needs. Nothing was proposed.
+    #[error(
+        "the command needs migration {migration}, which has not been applied yet; that takes a \
+         leader, and a build that has it on every voter"
+    )]
+    NotMigrated {
+        /// Number of the migration.
+        migration: u32,
+    },
 }
 
 impl CommandError {
@@ -177,7 +186,9 @@ impl CommandError {
     #[must_use]
     pub fn may_have_happened(&self) -> bool {
         match self {
-            CommandError::Unencodable(_) | CommandError::Schema(_) => false,
+            CommandError::Unencodable(_)
+            | CommandError::Schema(_)
+            | CommandError::NotMigrated { .. } => false,
             CommandError::Reply(error) => error.may_have_happened(),
             CommandError::Propose(error) => error.may_have_happened(),
         }

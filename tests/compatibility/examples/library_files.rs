@@ -3,6 +3,9 @@
 
 #![allow(clippy::print_stdout, reason = "the test reads the answers there")]
 
+#[path = "library_files/closures.rs"]
+mod closures;
+
 use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
@@ -74,21 +77,21 @@ fn main() -> Result<(), Box<dyn Error>> {
         [action, file] if action == "replay" => {
             assert_replay::<Seats>(file, &names.map(|name| Command::Buy { name }));
         }
-        [action, directory, address] if action == "database" => {
-            println!("{}", database(Path::new(directory), address)?);
+        [action, directory, address] if action == "database" || action == "closures" => {
+            println!("{}", database(action, Path::new(directory), address)?);
         }
         _ => {
-            let usage = "usage: library_files import|replay FILE, or database DIRECTORY ADDRESS";
+            let usage =
+                "usage: library_files import|replay FILE, or database|closures DIRECTORY ADDRESS";
             return Err(usage.into());
         }
     }
     Ok(())
 }
 
-/// Writes to a lone `Database` before and after its snapshot. Returns the outcomes and all rows,
-/// which are the same at each later start.
+/// Starts a lone `Database`, and returns its answers.
 #[tokio::main]
-async fn database(directory: &Path, address: &str) -> Result<Value, Box<dyn Error>> {
+async fn database(action: &str, directory: &Path, address: &str) -> Result<Value, Box<dyn Error>> {
     let data = directory.join("data");
     let is_new = !data.exists();
     let builder = Node::builder(1).data_dir(data).member(1, address).allow_plaintext();
@@ -98,9 +101,23 @@ async fn database(directory: &Path, address: &str) -> Result<Value, Box<dyn Erro
         db.node().bootstrap().await?;
     }
 
+    let answers = match action {
+        "closures" => Box::pin(closures::play(&db, is_new)).await?,
+        _ => Box::pin(statements(&db, is_new)).await?,
+    };
+
+    // Each start shows that the node takes a new write.
+    db.execute("DELETE FROM tags WHERE note < 0", ()).await?;
+    db.node().shutdown().await?;
+    Ok(answers.into())
+}
+
+/// Writes before and after a snapshot. Returns the outcomes and all rows, which are the same at each
+/// later start.
+async fn statements(db: &Database, is_new: bool) -> Result<Vec<Value>, Box<dyn Error>> {
     let mut answers = Vec::new();
     for round in ["in the snapshot", "in the log"] {
-        answers.push(write_once(&db, round).await?);
+        answers.push(write_once(db, round).await?);
         if is_new {
             // A write without a key is part of a session.
             db.execute(TAG, (1, round)).await?;
@@ -110,11 +127,8 @@ async fn database(directory: &Path, address: &str) -> Result<Value, Box<dyn Erro
         }
     }
 
-    // Each start shows that the node takes a new write.
-    db.execute("DELETE FROM tags WHERE note < 0", ()).await?;
     answers.push(json!(db.read(dump).await?));
-    db.node().shutdown().await?;
-    Ok(answers.into())
+    Ok(answers)
 }
 
 /// Makes a write that is committed, one that finds no row, and one that is rejected.

@@ -213,7 +213,9 @@ impl From<CommandError> for Problem {
                  --idempotency-keys and --idempotency-ttl: the first divided by the second is the \
                  rate of new keys",
             ),
-            CommandError::Propose(_) => Kind::Unavailable.because(error),
+            CommandError::Propose(_) | CommandError::NotMigrated { .. } => {
+                Kind::Unavailable.because(error)
+            }
             _ => Kind::Unprocessable.because(error),
         }
     }

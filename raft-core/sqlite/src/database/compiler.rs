@@ -120,8 +120,8 @@ impl Bench {
     fn open(file: &File) -> Result<Bench> {
         let db = file.reader()?;
         let mut undeclared = Vec::new();
-        for function in additions::functions(&db)? {
-            if !function.is_deterministic && !guards::is_replaced(&function.name) {
+        for function in additions::undeclared_functions(&db)? {
+            if !guards::is_replaced(&function.name) {
                 db.remove_function(function.name.as_str(), function.arguments)?;
                 undeclared.push(function.name);
             }
@@ -181,11 +181,8 @@ impl Bench {
             .find(|name| lacking.is_some_and(|it| it.eq_ignore_ascii_case(name)))
         {
             Some(name) => {
-                let why = format!(
-                    "{} cannot be replicated; add that flag if it gives the same result on every \
-                     member, or else pass its value as a parameter",
-                    additions::undeclared(name)
-                );
+                let subject = additions::undeclared(name);
+                let why = format!("{subject} cannot be replicated; {}", additions::remedy(name));
                 failure(ffi::SQLITE_AUTH, why)
             }
             None if why.len() < said.len() => {

@@ -152,6 +152,37 @@ async fn a_migration_waits_for_the_last_voter_and_old_commands_go_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn every_way_to_propose_waits_for_the_migration() {
+    let site = Site::of(2);
+    let old = site.start::<Club<1>>(1).await;
+    let node = site.start::<Club<2>>(2).await;
+    join(&node, "1", "ada").await.unwrap();
+    let session = retry(&[], || node.open_session(PATIENCE)).await.unwrap();
+
+    let give = [Input::seeded(Command::GiveTokens)];
+    let early = [
+        node.propose_once("tokens", &give[0], BRIEF).await,
+        node.propose_batch(&give, BRIEF).await.remove(0),
+        session.propose(&give[0], BRIEF).await,
+    ];
+    for outcome in early {
+        assert!(matches!(outcome, Err(CommandError::NotMigrated { migration: 2 })), "{outcome:?}");
+    }
+
+    let upgrade = async {
+        old.node().shutdown().await.unwrap();
+        site.start::<Club<2>>(1).await
+    };
+    let (under_key, in_session, _upgraded) = tokio::join!(
+        node.propose_once("tokens", &give[0], PATIENCE),
+        session.propose(&give[0], PATIENCE),
+        Box::pin(upgrade),
+    );
+    assert_eq!(under_key.unwrap().value, Ok(1));
+    assert_eq!(in_session.unwrap().value, Ok(1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_file_that_was_set_back_answers_no_read() {
     let site = Site::of(1);
     let node = site.start::<Club<1>>(1).await;

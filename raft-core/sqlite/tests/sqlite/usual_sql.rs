@@ -119,6 +119,11 @@ async fn a_write_calls_only_functions_that_are_declared_deterministic() {
     assert_fails(db.write(move |tx| anyhow::Ok(tx.execute(insert, [])?)).await, "DETERMINISTIC");
     assert_eq!(ask(&db, "SELECT uuid()").await, "4");
 
+    for call in ["fts5_locale('es', 'hola')", "FTS5_SOURCE_ID()"] {
+        let insert = format!("INSERT INTO parents (id) VALUES (unicode(hex({call})))");
+        assert_fails(db.execute(&insert, ()).await, "differs between the members");
+    }
+
     let leaving = FIRST.connect(|db| db.execute_batch("CREATE TEMP VIEW one AS SELECT 1"));
     assert_fails(leaving.temporary().await, "temporary");
 }

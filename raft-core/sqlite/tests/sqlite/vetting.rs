@@ -35,6 +35,8 @@ async fn a_misleading_migration_is_refused_with_its_cause() {
             "CREATE TRIGGER t AFTER INSERT ON users BEGIN INSERT INTO gone VALUES (1); END",
             "each INSERT would fail",
         ),
+        ("CREATE TABLE a AS SELECT fts5_source_id()", "differs between the members"),
+        ("CREATE TABLE a AS SELECT id, id, id, id, id, id FROM users", "six columns of one name"),
         ("CREATE VIRTUAL TABLE pages USING dbstat", "pages"),
     ];
     for (migration, why) in cases {

@@ -1,7 +1,7 @@
 //! Page with all metrics of a node.
 
 use raft_core_base::log::LogStats;
-use raft_core_base::metrics::Page;
+use raft_core_base::metrics::{Gauge, Page};
 use raft_core_net::Counts;
 use raft_core_wire::member::NodeId;
 use raft_core_wire::position::Position;
@@ -150,7 +150,10 @@ fn expose_store(page: &mut Page, store: &StoreLink) {
     page.metric("turns_total", "", "Turns that this node has taken, by cause.", &store.turns);
     page.metric("store_bytes", "", "Size of the SQLite database.", &store.bytes);
     page.metric("store_wal_bytes", "", "Size of its write-ahead log.", &store.wal_bytes);
-    page.metric("store_migration", "", "Number of its last migration.", &store.migration);
+
+    let migration = Gauge::default();
+    migration.set(store.migrations.get().map_or(0, |last| *last.borrow()).into());
+    page.metric("store_migration", "", "Number of its last migration.", &migration);
 }
 
 fn expose_lag(page: &mut Page, input: &PageInput<'_>) {

@@ -5,6 +5,7 @@
 //! offers.
 
 mod node;
+mod table;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -21,41 +22,19 @@ use raft_core::error::{CommandError, ProposeError};
 use raft_core::{Context, NodeBuilder};
 use raft_core_host::embedded::{Operator, OperatorCommand, Settings};
 use raft_core_sqlite::{Error, SqliteMachine, SqliteNode, Store};
-use rusqlite::{Connection, Transaction};
-use serde::{Deserialize, Serialize};
+use rusqlite::Transaction;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::node::{describe, hurry};
+use crate::table::{
+    APPEND, Command, Failure, PAD, Query, Reply, SCHEMA, check_integrity, last, padding, problem,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The rowid of a number is its place. That table has no key, so the store gives it an
-/// index.
-///
-/// Each command also replaces a long text, so that a checkpoint is due every few seconds. With the
-/// index of these texts, `integrity_check` compares each of their pages.
-const SCHEMA: &str = "CREATE TABLE numbers (number INTEGER);
-    CREATE TABLE padding (slot INTEGER PRIMARY KEY, text TEXT UNIQUE)";
-
 struct Numbers;
-
-#[derive(Clone, Copy, Serialize, Deserialize)]
-enum Command {
-    Append(i64),
-}
-
-#[derive(Serialize, Deserialize)]
-enum Reply {
-    Place(i64),
-}
-
-#[derive(Deserialize)]
-enum Query {
-    /// So many numbers from the end of the list, with their places.
-    Last(u64),
-}
 
 impl SqliteMachine for Numbers {
     type Command = Command;
@@ -65,16 +44,13 @@ impl SqliteMachine for Numbers {
 
     fn apply(db: &Transaction, command: Command, _: &Context) -> rusqlite::Result<Reply> {
         let Command::Append(number) = command;
-        let place = db.prepare_cached("INSERT INTO numbers VALUES (?)")?.insert([number])?;
-
-        let text = format!("{number:>16}").repeat(1000);
-        db.prepare_cached("REPLACE INTO padding VALUES (?, ?)")?.execute((place % 16, text))?;
+        let place = db.prepare_cached(APPEND)?.insert([number])?;
+        db.prepare_cached(PAD)?.execute(padding(place, number))?;
         Ok(Reply::Place(place))
     }
 }
 
 type Member = State<SqliteNode<Numbers>>;
-type Failure = (StatusCode, Json<Value>);
 
 async fn append(member: Member, Json(command): Json<Command>) -> Result<Json<Value>, Failure> {
     let Command::Append(number) = command;
@@ -97,16 +73,6 @@ async fn integrity(member: Member) -> Result<Json<Vec<String>>, Failure> {
     Ok(Json(answer.value))
 }
 
-fn last(db: &Connection, count: u64) -> rusqlite::Result<Vec<(i64, i64)>> {
-    let limit = i64::try_from(count).unwrap_or(i64::MAX);
-    let mut last = db.prepare("SELECT rowid, number FROM numbers ORDER BY rowid DESC LIMIT ?")?;
-    last.query_map([limit], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()
-}
-
-fn check_integrity(db: &Connection) -> rusqlite::Result<Vec<String>> {
-    db.prepare("PRAGMA integrity_check")?.query_map([], |row| row.get(0))?.collect()
-}
-
 /// Gives status 500 to an error that no fault explains.
 fn failure(error: Error) -> Failure {
     let (status, may_have_happened) = match &error {
@@ -119,7 +85,7 @@ fn failure(error: Error) -> Failure {
         Error::Read(_) | Error::NotMigrated(_) => (StatusCode::SERVICE_UNAVAILABLE, false),
         _ => (StatusCode::INTERNAL_SERVER_ERROR, true),
     };
-    (status, Json(json!({ "detail": error.to_string(), "may_have_happened": may_have_happened })))
+    problem(status, &error.to_string(), may_have_happened)
 }
 
 #[derive(Parser)]

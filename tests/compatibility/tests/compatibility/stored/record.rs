@@ -59,7 +59,9 @@ fn a_release_is_recorded() {
     pack(&records, "sqlite", ledger::write(Old, ledger::SQLITE_STORE).path());
     pack(&records, "statements", ledger::write(Old, ledger::DATABASE).path());
     pack(&records, "migrations", migrations::write(Old).path());
-    pack(&records, "database", database::write(Old).path());
+    for action in [database::STATEMENTS, database::CLOSURES] {
+        pack(&records, action, database::write(Old, action).path());
+    }
     pack(&records, "grown-keys", grown_keys::write(Old).path());
     pack(&records, "levels", levels::write(Old).path());
     pack(&records, "set-back", retries::write_two_pasts(Old).path());

@@ -9,7 +9,8 @@
 //! (`rehearsal.rs`). The other runs also work with releases that have no archive.
 //!
 //! Kills (`kills.rs`), power losses (`power.rs`) and upgrades (`upgrade.rs`) also hit the same list
-//! on SQLite (`numbers/sqlite.rs`), whose databases must then pass `integrity_check` too.
+//! on SQLite (`numbers/sqlite.rs` and `closures.rs`), whose databases must then pass
+//! `integrity_check` too.
 
 mod callers;
 mod database;

@@ -24,7 +24,7 @@ pub(super) const ARCHIVE: &str = "archive";
 /// Name of the SQLite database, which lies beside the data directory.
 pub(super) const DATABASE: &str = "numbers.db";
 
-/// Returns whether the program under test is `numbers/sqlite.rs`.
+/// Returns whether the program under test is `numbers/sqlite.rs` or `numbers/closures.rs`.
 pub(super) fn is_on_sqlite() -> bool {
     env::var("NEMESIS_STATE").is_ok_and(|it| it == "sqlite")
 }
