@@ -46,6 +46,8 @@ SMALL = [
     tail("json, write", 256, "p99, us", "p99"),
     tail("json, write", 256, "p999, us", "p99.9"),
     tail("json, write", 256, "longest, us", "longest write"),
+    Row("json, write", 256, "memory, MiB", "– peak memory of all members, MiB"),
+    Row("json, write", 256, "settled, MiB", "– their memory at rest afterwards, MiB"),
     Row("json, read", 256, RATE, "Linearizable reads a second, 256 clients (JSON)",
         "Lecturas linealizables por segundo, 256 clientes (JSON)"),
 ]

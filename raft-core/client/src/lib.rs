@@ -5,7 +5,8 @@
 //! when the outcome is unknown.
 //!
 //! Give it a certificate of the cluster's CA without the members' DNS name, such as one from
-//! `certs client NAME`. Bare and embedded nodes accept that. Call a hosted service by HTTP instead.
+//! `certs client NAME`. Bare and embedded nodes accept that, except those of a `Database`. Call a
+//! hosted service by HTTP instead.
 //!
 //! # A client
 //!
@@ -79,14 +80,15 @@
 //!    is skipped for the next one. Both go on until shortly before the deadline. Members get a
 //!    shorter timeout than the caller, so that their reply arrives in time.
 //! 4. Any other failure after the command was sent ends in [`ProposeError::Timeout`], and the
-//!    caller decides. A command of a [`Session`] is sent again instead, and applied once.
+//!    caller decides. A command with a key or of a [`Session`] is sent again instead, and applied
+//!    once.
 //!
 //! The stream, sessions and the check of certificates are those that members use, too: they are in
 //! the module `rpc` of `raft-core-wire`.
 //!
 //! # What this crate does not do
 //!
-//! Outside of a session, it never resends a command that may have been applied. It trusts
+//! Without a key or a session, it never resends a command that may have been applied. It trusts
 //! exactly the members that the cluster's certificate authority vouches for.
 
 mod call;

@@ -69,11 +69,11 @@ pub(crate) struct Failure {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The command is in the log, and has changed nothing.
+    /// The command was rejected, in the log or in its trial, and has changed nothing.
     #[error("the command was rejected: {}", text.clone().unwrap_or_else(|| reason.to_string()))]
     #[non_exhaustive]
     Rejected {
-        /// The replicated reply.
+        /// The cause, which is the same on every member.
         reason: Rejected,
         /// The error's text, if this member still knows it. A later retry gets none.
         text: Option<String>,
@@ -90,7 +90,8 @@ pub enum Error {
         rows: u64,
     },
     /// A write of a [`Database`](crate::Database) **has been applied**, but has not returned the
-    /// row that was asked for, or that row does not fit its type.
+    /// row that was asked for, or that row does not fit its type. The same holds for the value of a
+    /// repeated closure.
     #[error("the write was applied, but its row cannot be read: {0}")]
     UnreadableRow(rusqlite::Error),
     /// The call would take too long, or would not fit into the memory or the disks of a member. It
@@ -107,7 +108,7 @@ pub enum Error {
     /// The proposal failed, and [may have been applied](CommandError::may_have_happened).
     #[error(transparent)]
     Command(#[from] CommandError),
-    /// The read did not begin in time, or the node has stopped.
+    /// The read has run out of time or asks for a lost position, or the node has stopped.
     #[error(transparent)]
     Read(#[from] ReadError),
     /// SQLite or the closure of a read has failed.

@@ -5,11 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use rusqlite::functions::FunctionFlags;
 use rusqlite::hooks::{Action, AuthAction, AuthContext, Authorization};
 use rusqlite::types::{Value, ValueRef};
-use rusqlite::{Connection, Result, ffi, params_from_iter};
+use rusqlite::{Connection, Result, ffi};
 use sha2::{Digest as _, Sha256};
 
 use crate::authorizer::{self, Author};
-use crate::bindings::parameter;
 use crate::error::{Rejected, failure};
 use crate::inspection::{self, CLOCKS, Traits};
 use crate::limits::Limit;
@@ -17,7 +16,7 @@ use crate::schema::{self, WRITE_GUARD};
 use crate::syntax::{self, Statement};
 use crate::tally::{self, Tally, Watched};
 use crate::terms::Terms;
-use crate::{additions, deferred, state};
+use crate::{additions, built_in, deferred, state};
 
 /// The functions behind the keywords, each with the one that computes it.
 const KEYWORDS: [(&str, &str); 3] =
@@ -346,9 +345,8 @@ impl Guards {
         })
     }
 
-    /// The replacements compute with the built-in functions of a second connection.
+    /// The replacements compute with the built-in functions of another connection.
     fn replace_clocks(&self, db: &Connection, flags: FunctionFlags) -> Result<()> {
-        let plain = Arc::new(Mutex::new(Connection::open_in_memory()?));
         for (name, built_in) in CLOCKS.map(|name| (name, name)).into_iter().chain(KEYWORDS) {
             // Otherwise an index could name a function that no other connection has.
             if db.prepare(&format!("SELECT {built_in}(0, 0)")).is_err() {
@@ -360,15 +358,9 @@ impl Guards {
                 "timediff" => (2, flags | FunctionFlags::SQLITE_DETERMINISTIC),
                 _ => (-1, flags | FunctionFlags::SQLITE_DETERMINISTIC),
             };
-            let (it, plain) = (self.clone(), Arc::clone(&plain));
+            let it = self.clone();
             db.create_scalar_function(name, arguments, flags, move |call| {
-                let plain = plain.lock().unwrap_or_else(PoisonError::into_inner);
-                it.clock(
-                    &plain,
-                    name,
-                    built_in,
-                    (0..call.len()).map(|nth| call.get_raw(nth)).collect(),
-                )
+                it.clock(name, built_in, (0..call.len()).map(|nth| call.get_raw(nth)).collect())
             })?;
         }
         Ok(())
@@ -376,9 +368,8 @@ impl Guards {
 
     fn clock(
         &self,
-        plain: &Connection,
         name: &'static str,
-        built_in: &str,
+        built_in: &'static str,
         mut arguments: Vec<ValueRef<'_>>,
     ) -> Result<Value> {
         let first = usize::from(name == "strftime");
@@ -392,8 +383,8 @@ impl Guards {
             arguments.insert(first, "now".into());
         }
 
-        let mut marks = vec!["?"; arguments.len()];
-        for (argument, mark) in arguments.iter_mut().zip(&mut marks).skip(first) {
+        let mut times = Vec::new();
+        for (nth, argument) in arguments.iter_mut().enumerate().skip(first) {
             if is(argument, "localtime") || is(argument, "utc") {
                 if !self.watch().terms.is_utc {
                     return Err(self.refuse(Rejected::LocalTime));
@@ -404,16 +395,10 @@ impl Guards {
             }
             if is(argument, "now") || (!has_modifiers && is_subsecond(argument)) {
                 *argument = ValueRef::Integer(self.ask_time(name)?.cast_signed());
-                *mark = "strftime('%Y-%m-%d %H:%M:%f', ? / 1000.0, 'unixepoch')";
+                times.push(nth);
             }
         }
-        let mut call = plain.prepare_cached(&format!("SELECT {built_in}({})", marks.join(",")))?;
-        let arguments = params_from_iter(arguments.into_iter().map(parameter));
-        call.query_row(arguments, |row| match row.get_ref(0)? {
-            // A format that is not UTF-8 would make some versions of rusqlite panic.
-            ValueRef::Text(text) => Ok(Value::Text(String::from_utf8_lossy(text).into())),
-            _ => row.get(0),
-        })
+        built_in::call(built_in, &arguments, times)
     }
 
     fn ask_time(&self, clock: &'static str) -> Result<u64> {
@@ -483,6 +468,8 @@ fn connect(db: &Connection, tables: &[impl AsRef<str>]) {
 
 /// Compares as SQLite's date functions do: also a blob, and only up to a zero byte.
 fn is(value: &ValueRef<'_>, word: &str) -> bool {
-    let text = value.as_bytes().ok().and_then(|bytes| bytes.split(|byte| *byte == 0).next());
-    text.is_some_and(|text| text.eq_ignore_ascii_case(word.as_bytes()))
+    let (ValueRef::Text(bytes) | ValueRef::Blob(bytes)) = value else { return false };
+    bytes.split_at_checked(word.len()).is_some_and(|(start, rest)| {
+        start.eq_ignore_ascii_case(word.as_bytes()) && rest.first().is_none_or(|byte| *byte == 0)
+    })
 }

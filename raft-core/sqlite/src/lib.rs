@@ -45,6 +45,7 @@ mod additive;
 mod authorizer;
 mod batch;
 mod bindings;
+mod built_in;
 pub mod changes;
 mod checkpoint;
 mod database;

@@ -128,7 +128,7 @@ impl<M: SqliteMachine> SqliteNode<M> {
     ///
     /// `look` sees one position, cannot write, and delays no command. Its panic reaches the caller,
     /// and its statements are interrupted if the future is dropped. At most 16 reads run at a time.
-    /// `timeout` includes the wait for a turn, but not `look`.
+    /// `timeout` includes the wait for a free thread, but not `look`.
     pub async fn read_at<T: Send + 'static>(
         &self,
         level: ReadLevel,
@@ -139,7 +139,8 @@ impl<M: SqliteMachine> SqliteNode<M> {
     }
 
     /// Compares all rows of all members at one position, and returns that. It reads the whole
-    /// database on each, with pauses. A member that a majority outvotes is fenced.
+    /// database on each, with pauses. A member that differs from a majority with the same build is
+    /// fenced.
     ///
     /// # Errors
     /// [`Error::Comparison`] names the members and tables that differ from this member, and the

@@ -90,7 +90,8 @@ impl<M: SqliteMachine> Store<M> {
     ///
     /// # Errors
     /// If it is a plain database, if another program has changed its schema, if it has a later
-    /// format or other migrations than this build, or if SQLite cannot write temporary files. Its
+    /// format or other migrations than this build, or if SQLite cannot write temporary files. Also
+    /// if `connect` leaves a temporary object, or if `RUNS_IN_UTC` is not true of this process. Its
     /// rows are not changed then.
     pub fn open(path: impl AsRef<Path>) -> Result<Store<M>, Error> {
         Store::open_as(Definition::of::<M>(), Store::<M>::apply_entry, path.as_ref())

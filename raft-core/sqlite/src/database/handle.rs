@@ -229,6 +229,8 @@ impl Database {
     /// The write is applied once for this [key](raft_core::guide::guarantees#idempotency-keys), and
     /// returns its first outcome again. Other statements or values under that key are refused, so
     /// let SQL make fresh ids and times. A limit or [`Error::UnexpectedRows`] does not use it up.
+    ///
+    /// A closure takes its key in [`write_once`](Database::write_once) instead.
     #[must_use]
     pub fn with_key(&self, key: impl Into<IdempotencyKey>) -> Database {
         Database { key: Some(Keyed::Statements(key.into())), ..self.clone() }

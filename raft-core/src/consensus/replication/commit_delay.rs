@@ -3,6 +3,9 @@
 //! openraft announces a new commit index immediately, in a separate request. If a client writes one
 //! command after another, these requests would be as frequent as those with entries, although the
 //! next request with entries contains the same information.
+//!
+//! A member without readers also learns of commits less often than it gets entries. It then applies
+//! them in batches, and its state machine's thread wakes up once for each.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -12,7 +15,7 @@ use futures_util::{Stream, StreamExt as _};
 use openraft::raft::AppendEntriesRequest;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use crate::consensus::adapter::types::TypeConfig;
+use crate::consensus::adapter::types::{LogId, TypeConfig};
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
@@ -29,6 +32,7 @@ const UNREAD_DELAY: Duration = Duration::from_millis(10);
 /// entries follows. That one is later, so its commit index is not lower.
 ///
 /// - A delayed request has no entries, and is sent before the stream ends.
+/// - Entries are never delayed, only the commit index that comes with them.
 #[derive(Debug)]
 pub(crate) struct CommitDelay<S> {
     /// `None` once the input has ended.
@@ -41,6 +45,8 @@ pub(crate) struct CommitDelay<S> {
     last_entries: Option<Instant>,
     /// Whether that came soon enough after the one before to expect another.
     expects_entries: bool,
+    /// The commit index that the member was last told, and when that was.
+    told: Option<(Option<LogId>, Instant)>,
 }
 
 #[derive(Debug)]
@@ -58,6 +64,7 @@ impl<S> CommitDelay<S> {
             has_readers: true,
             last_entries: None,
             expects_entries: false,
+            told: None,
         }
     }
 
@@ -74,6 +81,18 @@ impl<S> CommitDelay<S> {
         self.held = None;
     }
 
+    /// Leaves the news of a commit out of a request with entries, if they are not committed yet.
+    /// Their own commit then causes a further request, which also has this news.
+    fn withhold_commit(&mut self, request: &mut Request) {
+        let is_open = request.entries.last().map(|entry| entry.id) > request.leader_commit;
+        match self.told {
+            Some((commit, at)) if is_open && !self.has_readers && at.elapsed() < UNREAD_DELAY => {
+                request.leader_commit = commit;
+            }
+            _ => self.told = Some((request.leader_commit, Instant::now())),
+        }
+    }
+
     fn delay(&self) -> Duration {
         if self.expects_entries && !self.has_readers { UNREAD_DELAY } else { COMMIT_DELAY }
     }
@@ -86,8 +105,9 @@ impl<S: Stream<Item = Request> + Unpin> Stream for CommitDelay<S> {
         while let Some(input) = &mut self.input {
             match input.poll_next_unpin(context) {
                 Poll::Ready(Some(request)) if request.entries.is_empty() => self.hold(request),
-                Poll::Ready(Some(request)) => {
+                Poll::Ready(Some(mut request)) => {
                     self.pass_entries();
+                    self.withhold_commit(&mut request);
                     return Poll::Ready(Some(request));
                 }
                 Poll::Ready(None) => self.input = None,
@@ -103,6 +123,7 @@ impl<S: Stream<Item = Request> + Unpin> Stream for CommitDelay<S> {
             }
             ready!(self.timer.as_mut().poll(context));
         }
+        self.told = None;
         Poll::Ready(self.held.take().map(|held| held.request))
     }
 }
@@ -189,6 +210,34 @@ mod tests {
             sender.send(request(6, None)).unwrap();
             assert_eq!(said(commit_delay.next().await), (6, 0));
             assert!((delay..=delay + Duration::from_millis(1)).contains(&began.elapsed()));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_member_without_readers_learns_of_commits_in_batches_and_always_of_the_last() {
+        let (sender, mut commit_delay) = commit_delay();
+        commit_delay.has_readers = false;
+        let mut told = Vec::new();
+        for index in 5..=10 {
+            sender.send(request(index - 1, Some(index))).unwrap();
+            told.push(now(&mut commit_delay).unwrap().0);
+            advance(UNREAD_DELAY * 2 / 5).await;
+        }
+        assert_eq!(told, [4, 4, 4, 7, 7, 7]);
+
+        sender.send(request(10, None)).unwrap();
+        assert_eq!(said(commit_delay.next().await), (10, 0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn nothing_is_withheld_from_readers_or_with_entries_that_are_committed() {
+        for (has_readers, committed) in [(true, 5), (false, 6)] {
+            let (sender, mut commit_delay) = commit_delay();
+            commit_delay.has_readers = has_readers;
+            sender.send(request(4, Some(5))).unwrap();
+            sender.send(request(committed, Some(6))).unwrap();
+            assert_eq!(now(&mut commit_delay), Some((4, 1)));
+            assert_eq!(now(&mut commit_delay), Some((committed, 1)));
         }
     }
 

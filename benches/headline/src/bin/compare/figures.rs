@@ -38,6 +38,8 @@ pub(crate) struct Row {
     pub(crate) generator_cpu_s_per_1000_ops: Option<f64>,
     pub(crate) memory_bytes: Option<f64>,
     pub(crate) anonymous_bytes: Option<f64>,
+    /// Resident memory once the members have come to rest after a long load.
+    pub(crate) settled_bytes: Option<f64>,
     pub(crate) disk_bytes_per_user_byte: Option<f64>,
     pub(crate) time_ms: Option<f64>,
     pub(crate) elections: Option<f64>,
@@ -90,7 +92,7 @@ struct Figure {
     of: fn(&Row) -> Option<f64>,
 }
 
-const FIGURES: [Figure; 18] = [
+const FIGURES: [Figure; 19] = [
     Figure { name: "operations/s", of: |row| row.ops_per_s },
     Figure { name: "operations", of: |row| row.operations.map(|count| count as f64) },
     Figure { name: "seconds", of: |row| row.seconds },
@@ -105,6 +107,7 @@ const FIGURES: [Figure; 18] = [
     Figure { name: "CPU s/1,000", of: |row| row.cpu_s_per_1000_ops },
     Figure { name: "generator CPU", of: |row| row.generator_cpu_s_per_1000_ops },
     Figure { name: "memory, MiB", of: |row| row.memory_bytes.map(|bytes| bytes / MIB) },
+    Figure { name: "settled, MiB", of: |row| row.settled_bytes.map(|bytes| bytes / MIB) },
     Figure { name: "anonymous, MiB", of: |row| row.anonymous_bytes.map(|bytes| bytes / MIB) },
     Figure { name: "disk B/user B", of: |row| row.disk_bytes_per_user_byte },
     Figure { name: "time, ms", of: |row| row.time_ms },

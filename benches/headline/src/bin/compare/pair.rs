@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use raft_core_benches::Usage;
 use raft_core_headline::in_turn;
 
 use crate::bare::Bare;
@@ -69,7 +70,12 @@ impl<'a> Pair<'a> {
             for side in in_turn([OURS, ETCD], round) {
                 self.settle().await?;
                 let turn = self.clusters[side].turn(&self.setup.keys, workload, loads[side], round);
-                let row = Box::pin(turn).await?;
+                let mut row = Box::pin(turn).await?;
+                if is_long {
+                    self.settle().await?;
+                    let usage = Usage::of(&self.clusters[side].processes())?;
+                    row.settled_bytes = Some(usage.resident_bytes as f64);
+                }
                 if let Some(seconds) = row.seconds.filter(|_| is_long && side == OURS) {
                     loads[ETCD].window = Duration::from_secs_f64(seconds);
                 }
