@@ -21,6 +21,7 @@ use tonic::{Status, Streaming};
 
 use crate::consensus::admission::outbox::Outbox;
 use crate::consensus::admission::refusal::NotLeading;
+use crate::consensus::peers::tracker::FollowerProgress;
 use crate::consensus::propose::ProposalResult;
 use crate::error::CallerRejected;
 use crate::proposals::line::{Offer, Pending};
@@ -49,6 +50,8 @@ const SIGN_INTERVAL: Duration = Duration::from_millis(500);
 struct ProposalStream<R> {
     proposer: Arc<Proposer>,
     outbox: Arc<Outbox>,
+    /// Present if the caller is a member.
+    follower: Option<Arc<FollowerProgress>>,
     /// The large replies of the last message. They keep their room in the outbox while their copy
     /// waits in the connection, which asks for the next message only afterwards.
     unsent: Vec<TaggedReply>,
@@ -86,7 +89,7 @@ impl Service {
     ) -> Result<ProposeReplies, Status> {
         // It may hold large commands, which take long on a narrow link.
         let first = first_message(&mut requests, DEADLINE_MAX).await?;
-        self.admit(Rpc::Propose, at, first.caller.as_ref()).await?;
+        let caller = self.admit(Rpc::Propose, at, first.caller.as_ref()).await?;
 
         let service = self.clone();
         let requests = stream::iter([Ok(first)]).chain(requests);
@@ -94,6 +97,7 @@ impl Service {
         let proposals = ProposalStream {
             proposer: Arc::clone(&self.proposer),
             outbox: self.proposer.outboxes.open(at.has_member_rights),
+            follower: caller.is_member.then(|| self.engine.follower(caller.id)),
             unsent: Vec::new(),
             requests,
             has_ended: false,
@@ -160,6 +164,9 @@ where
                 else => return None,
             };
             if !replies.is_empty() {
+                if let Some(follower) = self.follower.as_ref().filter(|_| self.pending.is_empty()) {
+                    follower.note_all_answered();
+                }
                 let large = replies.iter().filter(|it| it.encoded_len() > SESSION_REPLY_BYTES);
                 self.unsent.extend(large.cloned());
                 return Some(Ok(ProposeStreamReply { replies }));

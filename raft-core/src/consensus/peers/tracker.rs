@@ -30,8 +30,8 @@ pub(crate) struct FollowerProgress {
     pub(crate) contacts: ReachabilityReports,
     /// True if the member last reported that nobody reads there.
     has_no_readers: AtomicBool,
-    /// Notified when the member gets a reader.
-    pub(crate) first_reader: Notify,
+    /// Notified when somebody there is about to wait for the last commit.
+    pub(crate) awaits_commit: Notify,
     /// Index of the last command when the member was first found empty and of another build.
     pub(crate) seed_upto: OnceLock<u64>,
     /// Held by a stream of entries, so that a later one can wait for its end.
@@ -102,7 +102,15 @@ impl FollowerProgress {
     pub(crate) fn set_has_readers(&self, has_readers: bool) {
         let had_none = self.has_no_readers.swap(!has_readers, Ordering::Relaxed);
         if has_readers && had_none {
-            self.first_reader.notify_one();
+            self.awaits_commit.notify_one();
+        }
+    }
+
+    /// Notes that the member has got the replies to all its proposals. Its callers may now read what
+    /// they have written, and none of its entries is under way to bring the commit along.
+    pub(crate) fn note_all_answered(&self) {
+        if self.has_readers() {
+            self.awaits_commit.notify_one();
         }
     }
 

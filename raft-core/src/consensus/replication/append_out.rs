@@ -279,9 +279,8 @@ impl<'p, S: Stream<Item = Request> + Send + Unpin + 'p> AppendPipeline<'p, S> {
                 stalled.set(peer.unless_stalled(stall, RPCTypes::AppendEntries, pending()).fuse());
             }
 
-            let has_readers = peer.progress.has_readers();
             if let Some(input) = &mut self.input {
-                input.has_readers = has_readers;
+                input.has_readers = peer.progress.has_readers();
             }
 
             let has_room = self.has_room();
@@ -304,7 +303,9 @@ impl<'p, S: Stream<Item = Request> + Send + Unpin + 'p> AppendPipeline<'p, S> {
                     }
                     None => self.input = None,
                 },
-                () = peer.progress.first_reader.notified(), if !has_readers => {}
+                () = peer.progress.awaits_commit.notified() => {
+                    self.input.iter_mut().for_each(CommitDelay::release);
+                }
                 late = &mut stalled => return late,
             }
         }

@@ -41,6 +41,8 @@ pub(crate) struct CommitDelay<S> {
     timer: Pin<Box<Sleep>>,
     /// Whether anybody may wait on the member. A change also applies to a held request.
     pub(crate) has_readers: bool,
+    /// Whether a notification that is ready at the next poll leaves without a delay.
+    is_released: bool,
     /// Time of the last request with entries.
     last_entries: Option<Instant>,
     /// Whether that came soon enough after the one before to expect another.
@@ -62,10 +64,16 @@ impl<S> CommitDelay<S> {
             held: None,
             timer: Box::pin(sleep_until(Instant::now())),
             has_readers: true,
+            is_released: false,
             last_entries: None,
             expects_entries: false,
             told: None,
         }
+    }
+
+    /// Lets the notification leave that is held or ready now. Later ones are delayed as usual.
+    pub(crate) fn release(&mut self) {
+        self.is_released = true;
     }
 
     fn hold(&mut self, request: Request) {
@@ -115,7 +123,8 @@ impl<S: Stream<Item = Request> + Unpin> Stream for CommitDelay<S> {
             }
         }
 
-        if self.input.is_some() {
+        let is_released = std::mem::take(&mut self.is_released) && self.held.is_some();
+        if self.input.is_some() && !is_released {
             let Some(held) = &self.held else { return Poll::Pending };
             let due = held.since + self.delay();
             if self.timer.deadline() != due {
@@ -239,6 +248,19 @@ mod tests {
             assert_eq!(now(&mut commit_delay), Some((4, 1)));
             assert_eq!(now(&mut commit_delay), Some((committed, 1)));
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_release_lets_the_present_notice_go_but_no_later_one() {
+        let (sender, mut commit_delay) = commit_delay();
+        sender.send(request(4, None)).unwrap();
+        commit_delay.release();
+        assert_eq!(now(&mut commit_delay), Some((4, 0)));
+
+        commit_delay.release();
+        assert_eq!(now(&mut commit_delay), None);
+        sender.send(request(5, None)).unwrap();
+        assert_eq!(now(&mut commit_delay), None);
     }
 
     #[tokio::test(start_paused = true)]
