@@ -26,7 +26,7 @@ add_programs() {
 
 # Changes with any of those programs, so that the release is built again.
 fingerprint() {
-  cat "$services"/numbers.rs "$services"/numbers/*.rs tests/compatibility/examples/*.rs | cksum
+  cat "$services"/numbers.rs "$services"/numbers/*.rs tests/compatibility/examples/{*,*/*}.rs | cksum
 }
 
 # Third-party crates are copied from the present build. Cargo would take our present crates for

@@ -108,8 +108,8 @@ impl Client {
     /// Proposes a command under an idempotency key.
     ///
     /// Sent again under the same key, by any client and through any member, the command is applied
-    /// once and returns its first reply, as long as the cluster keeps the key. Any text or bytes can
-    /// serve as an [`IdempotencyKey`] if they are used for nothing else.
+    /// once and returns its first reply, as long as the cluster keeps the key. Any text or bytes
+    /// can serve as an [`IdempotencyKey`] if they are used for nothing else.
     ///
     /// Another command under the same key fails with [`ProposeError::KeyReused`]. If a retry can
     /// differ, as by a fresh id or the time, use [`Client::propose_request`].

@@ -31,9 +31,11 @@ const CASCADES: &str =
     WHERE t.schema = 'main' AND t.type = 'table' AND k.\"table\" = ?1 COLLATE NOCASE
     AND t.name != ?1 COLLATE NOCASE AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT')";
 
-/// `CREATE TABLE … AS` calls repeated columns `a:1` to `a:4`, and appends random numbers after that.
-const RANDOM_NAMES: &str = "SELECT 1 FROM pragma_table_info(?1) fifth, pragma_table_info(?1) later
-    WHERE fifth.name GLOB '*:4' AND later.name GLOB '*:[0-9][0-9][0-9]*'";
+/// `CREATE TABLE … AS` numbers repeated columns up to `a:4`, and at random after that.
+const RANDOMLY_NAMED: &str = "SELECT DISTINCT t.name FROM pragma_table_list t,
+    pragma_table_info(t.name) fifth, pragma_table_info(t.name) later
+    WHERE t.schema = 'main' AND t.type = 'table'
+    AND fifth.name GLOB '*:4' AND later.name GLOB '*:[0-9][0-9][0-9]*'";
 
 /// The children of the tables that a migration has dropped while foreign keys were on.
 #[derive(Default)]
@@ -86,11 +88,6 @@ pub(crate) fn of_schema(
             "virtual" if LOCAL_TABLES.contains(&inspection::module(&tokens)) => Some(
                 "its module shows one member's pages; query it by its own name in a read".into(),
             ),
-            "table" if db.prepare(RANDOM_NAMES)?.exists([&name])? => Some(
-                "it has six columns of one name, so SQLite would rename them at random; give each \
-                 its own name with AS"
-                    .into(),
-            ),
             "table" | "trigger" => of_calls(&tokens, guards, is_utc),
             _ => None,
         };
@@ -107,6 +104,22 @@ pub(crate) fn of_schema(
     });
     db.set_db_config(FOREIGN_KEYS, has_keys)?;
     compiled.map(|()| all)
+}
+
+/// Does the same for a schema that each member builds for itself, as a migration's is.
+pub(crate) fn of_own_schema(
+    db: &Connection,
+    guards: &Guards,
+    is_utc: bool,
+) -> Result<BTreeSet<String>> {
+    let mut all = of_schema(db, guards, is_utc)?;
+    for table in schema::texts(db, RANDOMLY_NAMED, [])? {
+        all.insert(format!(
+            "{table}: it has six columns of one name, so SQLite would rename them at random; give \
+             each its own name with AS"
+        ));
+    }
+    Ok(all)
 }
 
 fn of_calls(tokens: &[String], guards: &Guards, is_utc: bool) -> Option<String> {

@@ -196,7 +196,7 @@ impl Writer {
         let mut attempt = || -> Result<Option<Option<Failure>>, Error> {
             let mut batch = self.begin(&mut findings, true)?;
             batch.is_rehearsal = true;
-            let known = vetting::of_schema(&batch.db, batch.guards, is_utc)?;
+            let known = vetting::of_own_schema(&batch.db, batch.guards, is_utc)?;
             while let Some(next) = Migration::after(batch.migrated.number, migrations, seed) {
                 number = next.number;
                 if let Some(why) = vetting::of_text(&next.sql) {
@@ -211,7 +211,7 @@ impl Writer {
             }
 
             // What is wrong already must not keep back the migration that mends something else.
-            let found = vetting::of_schema(&batch.db, batch.guards, is_utc)?;
+            let found = vetting::of_own_schema(&batch.db, batch.guards, is_utc)?;
             let why = Vec::from_iter(found.difference(&known).map(String::as_str)).join("; ");
             Ok(Some((!why.is_empty()).then_some(Failure { number, why })))
         };

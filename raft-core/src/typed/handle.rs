@@ -178,9 +178,17 @@ impl<P: Protocol> Handle<P> {
         unpack: fn(P::Reply) -> Vec<R>,
     ) -> Result<Packer<O, R>, CommandError> {
         let session = self.open_session(timeout).await?;
+        let preparer = self.preparer.clone();
         Ok(Packer::new(reply_bytes, timeout, move |operations, left| {
-            let (session, command) = (session.clone(), pack(operations.to_vec()));
+            let session = session.clone();
+            let preparer = preparer.clone();
+            let command = pack(operations.to_vec());
+            let can_be_split = operations.len() > 1;
             async move {
+                // The packer splits a refused pack, so that no operation waits for another's sake.
+                if can_be_split {
+                    preparer.wait_for_migration(P::version_of(&command), Duration::ZERO).await?;
+                }
                 let Answer { position, value } = session.propose(&command, left).await?;
                 Ok(Answer { position, value: unpack(value) })
             }

@@ -43,8 +43,8 @@ impl Preparer {
         Ok((command, left))
     }
 
-    /// Waits until a store with migrations has had this one, and returns the time that is left. What
-    /// this member has applied precedes its next command in the log.
+    /// Waits until a store with migrations has had this one, and returns the time that is left.
+    /// What this member has applied precedes its next command in the log.
     pub(super) async fn wait_for_migration(
         &self,
         number: u32,

@@ -112,8 +112,8 @@ async fn database(action: &str, directory: &Path, address: &str) -> Result<Value
     Ok(answers.into())
 }
 
-/// Writes before and after a snapshot. Returns the outcomes and all rows, which are the same at each
-/// later start.
+/// Writes before and after a snapshot. Returns the outcomes and all rows, which are the same at
+/// each later start.
 async fn statements(db: &Database, is_new: bool) -> Result<Vec<Value>, Box<dyn Error>> {
     let mut answers = Vec::new();
     for round in ["in the snapshot", "in the log"] {

@@ -169,6 +169,19 @@ async fn every_way_to_propose_waits_for_the_migration() {
         assert!(matches!(outcome, Err(CommandError::NotMigrated { migration: 2 })), "{outcome:?}");
     }
 
+    // A pack does what its neediest operation asks for.
+    let pack = |gives: Vec<bool>| match gives.contains(&true) {
+        true => Input::seeded(Command::GiveTokens),
+        false => Command::Leave("nobody".into()).into(),
+    };
+    let packer = node.open_packer_with(8, PATIENCE, pack, |reply| vec![reply]).await.unwrap();
+    let mut waiting = Box::pin(packer.propose(true));
+    tokio::select! {
+        biased;
+        outcome = &mut waiting => panic!("it has not waited: {outcome:?}"),
+        other = packer.propose(false) => assert_eq!(other.unwrap().value, Ok(0)),
+    }
+
     let upgrade = async {
         old.node().shutdown().await.unwrap();
         site.start::<Club<2>>(1).await
@@ -180,6 +193,7 @@ async fn every_way_to_propose_waits_for_the_migration() {
     );
     assert_eq!(under_key.unwrap().value, Ok(1));
     assert_eq!(in_session.unwrap().value, Ok(1));
+    assert_eq!(waiting.await.unwrap().value, Ok(1));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -106,8 +106,8 @@ impl FollowerProgress {
         }
     }
 
-    /// Notes that the member has got the replies to all its proposals. Its callers may now read what
-    /// they have written, and none of its entries is under way to bring the commit along.
+    /// Notes that the member has got the replies to all its proposals. Its callers may now read
+    /// what they have written, and none of its entries is under way to bring the commit along.
     pub(crate) fn note_all_answered(&self) {
         if self.has_readers() {
             self.awaits_commit.notify_one();

@@ -90,7 +90,8 @@ impl<S> CommitDelay<S> {
     }
 
     /// Leaves the news of a commit out of a request with entries, if they are not committed yet.
-    /// Their own commit then causes a further request, which also has this news.
+    /// Their own commit then causes a further request, which also has this news. A member's first
+    /// reader may thus wait for one more round.
     fn withhold_commit(&mut self, request: &mut Request) {
         let is_open = request.entries.last().map(|entry| entry.id) > request.leader_commit;
         match self.told {

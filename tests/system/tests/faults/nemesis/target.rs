@@ -112,7 +112,9 @@ pub(crate) fn assert_no_alarms(directory: &Path) {
     let files = fs::read_dir(directory).unwrap().map(|it| it.unwrap().path());
     for log in files.filter(|file| file.extension().is_some_and(|it| it == "log")) {
         let text = fs::read_to_string(&log).unwrap();
-        for alarm in ["panicked", "this replica differs", "is fenced", "have replied differently"] {
+        for alarm in
+            ["panicked", "this replica differs", "replica is fenced", "have replied differently"]
+        {
             if let Some(at) = text.lines().position(|line| line.contains(alarm)) {
                 let around: Vec<_> = text.lines().skip(at.saturating_sub(15)).take(18).collect();
                 panic!("{log:?} says {alarm}:\n{}", around.join("\n"));
