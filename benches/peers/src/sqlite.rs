@@ -15,7 +15,7 @@ use crate::load::{self, Load, Measured};
 pub(crate) const CALLERS: &[u32] = &[1, 64];
 
 pub(crate) const AIMS: &[(System, u32, f64)] =
-    &[(System::TypedMachine, 64, 0.8), (System::HiqliteDefault, 64, 2.0)];
+    &[(System::TypedMachine, 64, 0.95), (System::HiqliteDefault, 64, 3.2)];
 
 /// A way to replicate a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]

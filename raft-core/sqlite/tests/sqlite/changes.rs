@@ -40,15 +40,14 @@ async fn every_member_follows_the_committed_rows_with_their_cascades() {
     let db = &team.members[0];
     let mut feeds = Vec::new();
     for member in &team.members {
-        let mut changes = member.changes(["lists", "ITEMS", "notes", "search"]);
-        db.execute(NOTE, ()).await.unwrap();
-        // A batch that was under way at the subscription has only its tables.
-        while changes.next().await.unwrap().unwrap().table() != "notes" {}
-        feeds.push(changes);
+        // The read waits for the migration, which tells to read all tables again.
+        ask(member, "SELECT 1").await;
+        feeds.push(member.changes(["lists", "ITEMS", "notes", "search"]));
     }
     db.execute("INSERT INTO lists VALUES (9, 'start')", ()).await.unwrap();
     for changes in &mut feeds {
-        while changes.next().await.unwrap().unwrap().table() != "lists" {}
+        // A batch that was under way at the subscription has only its tables.
+        while !matches!(changes.next().await.unwrap().unwrap(), Change::Row { .. }) {}
     }
 
     let cases: [(&str, &[&str]); 6] = [
