@@ -68,6 +68,10 @@ fn what_is_no_store_is_refused() {
     std::fs::write(&path, b"these are notes of mine").unwrap();
     assert!(matches!(Store::open(&path, STORE_KEY), Err(StoreError::Disk(_))));
     assert_eq!(std::fs::read(&path).unwrap(), b"these are notes of mine");
+
+    std::fs::write(&path, b"").unwrap();
+    assert!(matches!(Store::open(&path, STORE_KEY), Err(StoreError::Damaged(_))));
+
     std::fs::create_dir(files.path().join("folder")).unwrap();
     assert!(matches!(
         Store::open(&files.path().join("folder"), STORE_KEY),

@@ -73,6 +73,11 @@ impl Files {
     /// Opens and locks `path` and `path.wal`. Creates them if necessary, accessible only to this
     /// user. Fails with [`StoreError::InUse`] if another owner has locked it.
     pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
+        // A store gets its name only once it has contents, but redb would begin a new one here.
+        if fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() == 0) {
+            return Err(StoreError::Damaged("its file is empty"));
+        }
+
         let wal = path.with_added_extension("wal");
         if path.exists()
             && !wal.try_exists().map_err(StoreError::disk)?
