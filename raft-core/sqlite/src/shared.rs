@@ -65,6 +65,11 @@ impl Shared {
         self.take_back(&mut lock(&self.loan))
     }
 
+    /// Returns whether the writer is in a call at this moment. Never waits.
+    pub(crate) fn is_writing(&self) -> bool {
+        self.writer.try_lock().is_err()
+    }
+
     pub(crate) fn lend(self: &Arc<Shared>) -> Loan {
         let mut loan = lock(&self.loan);
         drop(self.take_back(&mut loan));

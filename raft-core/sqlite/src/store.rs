@@ -433,9 +433,9 @@ impl<M: SqliteMachine> MachineInternals for Store<M> {
         let pass = self.shared.gate.admit_snapshot();
         drop(writer);
 
-        let disks = Arc::clone(&self.shared.disks);
+        let shared = Arc::clone(&self.shared);
         let progress = self.progress.subscribe();
-        let started = self.view().and_then(|view| Summing::start(view, pass, disks, progress));
+        let started = self.view().and_then(|view| Summing::start(view, pass, shared, progress));
         let problem = started.as_ref().err().map(Error::to_string);
         self.shared.report("rows-sum", problem.as_deref());
         let (summing, sums) = started.ok()?;

@@ -15,11 +15,11 @@ use raft_core::internal::TableSum;
 use rusqlite::{Connection, ErrorCode, Result};
 use tokio::sync::{oneshot, watch};
 
-use crate::disks::Disks;
 use crate::error::{Error, deterministic_code};
 use crate::gate::Pass;
 use crate::progress::Progress;
 use crate::schema::{self, Key, Object, quote};
+use crate::shared::Shared;
 use crate::state::STATISTICS;
 use crate::{inspection, syntax, value};
 
@@ -47,11 +47,11 @@ impl Summing {
     pub(crate) fn start(
         mut view: Connection,
         pass: Pass,
-        disks: Arc<Disks>,
+        shared: Arc<Shared>,
         progress: watch::Receiver<Progress>,
     ) -> Result<(Summing, oneshot::Receiver<Vec<TableSum>>), Error> {
         let is_given_up = Arc::new(AtomicBool::new(false));
-        let _ = view.progress_handler(1000, Some(pace(Arc::clone(&is_given_up), disks, progress)));
+        let _ = view.progress_handler(1000, Some(pace(Arc::clone(&is_given_up), shared, progress)));
 
         let (sender, sums) = oneshot::channel();
         let sum = move || {
@@ -81,19 +81,22 @@ impl Drop for Summing {
 /// when to stop.
 fn pace(
     is_given_up: Arc<AtomicBool>,
-    disks: Arc<Disks>,
+    shared: Arc<Shared>,
     progress: watch::Receiver<Progress>,
 ) -> impl FnMut() -> bool + Send + RefUnwindSafe {
-    let mut watched = AssertUnwindSafe((disks, progress));
+    let mut watched = AssertUnwindSafe((shared, progress));
     let mut resumed = Instant::now();
     move || {
-        let (disks, progress) = &mut *watched;
+        let (shared, progress) = &mut *watched;
         if resumed.elapsed() >= WORK_SLICE {
-            if progress.borrow_and_update().has_changed() {
+            // A migration or a large write shows no progress until it ends, while all others wait.
+            if progress.borrow_and_update().has_changed() || shared.is_writing() {
                 thread::sleep(WORK_SLICE * 3);
             }
             resumed = Instant::now();
+
             // The WAL grows for as long as this reads.
+            let disks = &shared.disks;
             if disks.spaces().is_some_and(|it| disks.wal_bytes() > it.store.free_bytes) {
                 return true;
             }
