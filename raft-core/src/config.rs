@@ -131,26 +131,23 @@ pub struct Config {
     /// [`StateMachine::VERSION`](crate::StateMachine::VERSION). If it is 1, the version of a
     /// [`Declaration`](crate::state_machine::Declaration) takes its place.
     pub readable_version: u32,
-    /// Number of entries after which a snapshot is written. With the default of 0,
-    /// `snapshot_after_bytes` decides, and a snapshot comes earlier in these cases:
+    /// Number of entries after which a snapshot is written, however large the state is.
+    ///
+    /// With the default of 0, `snapshot_after_bytes` decides, and the node writes a snapshot
+    /// earlier in two cases:
     ///
     /// - Applying the entries since the last one has taken 10 s, and a second for each 10 MB of
     ///   that snapshot. A replay would take about as long.
     /// - Their stored replies fill half of `keep_reply_bytes`.
-    /// - There are as many entries as `snapshot_after_bytes` divided by 64, which is about a
-    ///   million. If that setting is below its default, 50,000 entries suffice.
     ///
-    /// The first two wait for 50,000 entries if a snapshot would end the rollback to an older
-    /// version of the state machine. For a store that does not
-    /// [pace its snapshots](crate::state_machine::OnDiskStateMachine::paces_snapshots), 0 simply
-    /// stands for 50,000.
+    /// Both wait for 50,000 entries if a snapshot would end the rollback to an older version of the
+    /// state machine.
     pub snapshot_after_entries: u64,
     /// Size of commands, including their envelopes, after which a snapshot is written, in bytes;
-    /// default 64 MiB. Applies in addition to `snapshot_after_entries`.
+    /// default 64 MiB. Each entry counts for at least 64 bytes.
     ///
-    /// A large state is written less often: the next snapshot waits until the new commands have
-    /// half the size of the last one. If you lower either setting below its usual value (64 MiB or
-    /// 50,000 entries) to keep the log short, snapshots come exactly as you have set.
+    /// A large state is written less often: while the disk has room, the next snapshot waits until
+    /// the new commands have half the size of the last one.
     pub snapshot_after_bytes: u64,
     /// Share of time, in percent, that snapshot writing may use while entries are being applied;
     /// from 1 to 100, default 25. It pauses for the rest, because commands need the same

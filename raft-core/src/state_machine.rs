@@ -168,7 +168,7 @@ pub trait OnDiskStateMachine: Send + 'static {
         false
     }
 
-    /// Returns whether the node [paces snapshots](crate::Config::snapshot_after_entries) by the
+    /// Returns whether the node [paces snapshots](crate::Config::snapshot_after_bytes) by the
     /// sizes of the log and of the state. The state is then written less often, and the log grows
     /// longer. The default is true. With false, a snapshot follows 50,000 entries or 64 MiB of
     /// commands, unless other thresholds are set.

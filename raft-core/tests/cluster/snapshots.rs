@@ -26,12 +26,11 @@ async fn snapshots_are_due_after_bytes_as_well_as_after_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_large_store_is_not_copied_again_for_a_short_log_even_with_a_raised_threshold() {
+async fn a_large_store_is_not_copied_again_for_a_short_log() {
     let kept = Kept::default();
     let plan = testing::Cluster::of(1).log(LogKind::Memory).configure(|_, config| {
         steady(config);
-        config.snapshot_after_entries = 50_000;
-        config.snapshot_after_bytes *= 16;
+        config.snapshot_after_bytes = 1 << 20;
     });
     let store = kept.clone();
     let cluster = plan.start(move |_, _| Journal(store.clone())).await;
@@ -40,17 +39,20 @@ async fn a_large_store_is_not_copied_again_for_a_short_log_even_with_a_raised_th
         let all = node.propose_batch(vec![vec![1; bytes]; count], TIMEOUT).await;
         all.into_iter().map(Result::unwrap).next_back().unwrap().position
     };
-    write(16, 500_000).await;
-    node.take_snapshot().await.unwrap();
+    // None of these steps reaches the threshold.
+    for _ in 0..8 {
+        write(2, 500_000).await;
+        node.take_snapshot().await.unwrap();
+    }
 
-    // These are more than `snapshot_after_entries`, but far less than half of the snapshot.
-    for _ in 0..52 {
-        write(1000, 1).await;
+    // These are more than `snapshot_after_bytes`, but less than half of the snapshot.
+    for _ in 0..6 {
+        write(1, 500_000).await;
     }
     let short = write(1, 1).await;
-    write(8, 500_000).await;
+    write(3, 500_000).await;
     until("the longer log is in a snapshot", async || node.status().snapshot > Some(short)).await;
-    assert_eq!(kept.with(|it| it.images), 2);
+    assert_eq!(kept.with(|it| it.images), 9);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -8,12 +8,12 @@ use raft_core_base::log::LogStore;
 use raft_core_wire::position::Position;
 use tokio::sync::Notify;
 
-use crate::config::{Config, SNAPSHOT_ENTRIES};
+use crate::config::Config;
 use crate::storage::disk_space::LowDisk;
 use crate::storage::snapshot::offer::SnapshotOffers;
 
-/// Size that an entry counts for at least, unless a number of entries is set. The tiniest command
-/// also has a head in the log, and a place in the log's index.
+/// Size that an entry counts for at least. The tiniest command also has a head in the log, and a
+/// place in the log's index.
 const ENTRY_BYTES_MIN: u64 = 64;
 
 /// Divides the applied commands into stretches of at least
@@ -41,7 +41,6 @@ struct Stretches {
 struct Pace {
     offers: SnapshotOffers,
     disk: Arc<LowDisk>,
-    after_entries: u64,
     after_bytes: u64,
     /// Index at which a snapshot was last due or begun.
     index: u64,
@@ -54,7 +53,7 @@ impl Pace {
     fn is_due(&mut self, bytes: u64, index: u64) -> bool {
         self.bytes = self.bytes.saturating_add(bytes);
         let entries = index.saturating_sub(self.index);
-        if entries < self.after_entries && self.bytes < self.after_bytes {
+        if self.bytes.max(entries.saturating_mul(ENTRY_BYTES_MIN)) < self.after_bytes {
             return false;
         }
 
@@ -76,31 +75,24 @@ impl Volume {
         Volume { stretch_bytes, stretches: Mutex::default(), snapshot_due: Notify::new() }
     }
 
-    /// Sets a [`Pace`], unless the application has asked for a shorter log with a low threshold.
-    /// Returns the configuration for openraft, which then no longer counts entries.
+    /// Sets a [`Pace`]. Returns the configuration for openraft, which then counts entries only if
+    /// the application has set a number.
     pub(crate) fn pace(
         &self,
         config: &Config,
         offers: &SnapshotOffers,
         disk: &Arc<LowDisk>,
     ) -> Config {
-        let after_bytes = config.snapshot_after_bytes;
-        let after_entries =
-            config.chosen_snapshot_entries().unwrap_or(after_bytes / ENTRY_BYTES_MIN);
-        if after_entries < SNAPSHOT_ENTRIES || after_bytes < Config::default().snapshot_after_bytes
-        {
-            return config.clone();
-        }
-
         self.stretches().pace = Some(Pace {
             offers: offers.clone(),
             disk: Arc::clone(disk),
-            after_entries,
-            after_bytes,
+            after_bytes: config.snapshot_after_bytes,
             index: offers.newest().map_or(0, |last| last.upto().index),
             bytes: 0,
         });
-        Config { snapshot_after_entries: u64::MAX, ..config.clone() }
+
+        let snapshot_after_entries = config.chosen_snapshot_entries().unwrap_or(u64::MAX);
+        Config { snapshot_after_entries, ..config.clone() }
     }
 
     /// Counts the entries behind the newest snapshot that were `applied` before this start. A state
@@ -169,8 +161,7 @@ mod tests {
         let meta = SnapshotMeta { length, ..SnapshotMeta::default() };
         let offers = SnapshotOffers::new(Some(SnapshotFile::unread("last".into(), meta)));
         let volume = Volume::new(config.snapshot_after_bytes);
-        let left = volume.pace(config, &offers, &Arc::new(disk));
-        let left = left.chosen_snapshot_entries().unwrap_or(SNAPSHOT_ENTRIES);
+        let left = volume.pace(config, &offers, &Arc::new(disk)).snapshot_after_entries;
         let due = (1..=2048).filter(|batch| {
             volume.add(MIB, batch * 1000);
             volume.snapshot_due.notified().now_or_never().is_some()
@@ -179,19 +170,21 @@ mod tests {
     }
 
     #[test]
-    fn snapshots_take_at_most_twice_the_bytes_of_the_log_unless_a_threshold_is_lowered() {
-        let count = |config, length| count(&config, length, LowDisk::default());
-        let default = Config::default;
-        assert_eq!(count(default(), 1024 * MIB), (4, u64::MAX));
-        assert_eq!(count(default(), 1000), (32, u64::MAX));
+    fn a_snapshot_is_due_after_the_threshold_or_half_of_the_last_one_whichever_is_more() {
+        for (mib, of_small_state) in [(8, 256), (32, 64), (64, 32), (128, 16)] {
+            let config = Config { snapshot_after_bytes: mib * MIB, ..Config::default() };
+            let count = |length| count(&config, length, LowDisk::default());
+            assert_eq!(count(1000), (of_small_state, u64::MAX), "{mib}");
+            assert_eq!(count(1024 * MIB), (4, u64::MAX), "{mib}");
+        }
+    }
 
-        let usual_entries = || Config { snapshot_after_entries: 50_000, ..default() };
-        assert_eq!(count(usual_entries(), 1024 * MIB), (4, u64::MAX));
-        assert_eq!(count(usual_entries(), 1000), (40, u64::MAX));
-        let few_entries = Config { snapshot_after_entries: 70, ..default() };
-        assert_eq!(count(few_entries, 1024 * MIB), (32, 70));
-        let few_bytes = Config { snapshot_after_bytes: 32 * MIB, ..default() };
-        assert_eq!(count(few_bytes, 1024 * MIB), (64, 50_000));
+    #[test]
+    fn a_number_of_entries_holds_for_a_large_state_too() {
+        for entries in [70, 49_999, 50_000, 1_000_000] {
+            let config = Config { snapshot_after_entries: entries, ..Config::default() };
+            assert_eq!(count(&config, 1024 * MIB, LowDisk::default()), (4, entries));
+        }
     }
 
     #[test]
@@ -204,27 +197,6 @@ mod tests {
             volume.snapshot_due.notified().now_or_never().is_some()
         });
         assert_eq!(first, Some(1024));
-    }
-
-    #[test]
-    fn raising_a_threshold_never_makes_snapshots_more_frequent() {
-        for length in [1000, 220 * MIB, 1024 * MIB] {
-            let count = |entries: u64, mib: u64| {
-                let (snapshot_after_entries, snapshot_after_bytes) = (entries, mib * MIB);
-                let config =
-                    Config { snapshot_after_entries, snapshot_after_bytes, ..Config::default() };
-                let (due, left) = count(&config, length, LowDisk::default());
-                assert_eq!(left, u64::MAX);
-                due
-            };
-            let steps = [0, 10, 14, 50, 100, 1000];
-            for other in steps {
-                let by_entries = steps.map(|more| count(50_000 + more * 1000, 64 + other));
-                let by_bytes = steps.map(|more| count(50_000 + other * 1000, 64 + more));
-                assert!(by_entries.is_sorted_by(|a, b| a >= b), "{length}: {by_entries:?}");
-                assert!(by_bytes.is_sorted_by(|a, b| a >= b), "{length}: {by_bytes:?}");
-            }
-        }
     }
 
     #[test]
