@@ -1,6 +1,7 @@
 //! The release's `sqlite_ledger` beside a next build of it, which has a second migration and runs
 //! in this process.
 
+mod database;
 #[path = "../../../../../raft-core/sqlite/examples/sqlite_ledger/ledger.rs"]
 mod ledger;
 
@@ -21,8 +22,6 @@ use tokio::runtime::Runtime;
 
 use crate::site::programs::Programs::Old;
 use crate::site::request;
-
-const PROGRAM: &str = "examples/sqlite_ledger";
 
 struct NextLedger;
 
@@ -49,7 +48,8 @@ type Upgraded = Running<SqliteNode<NextLedger>>;
 struct Site {
     runtime: Runtime,
     root: TempDir,
-    voters: usize,
+    /// The release's program.
+    program: &'static str,
     raft: [SocketAddr; 3],
     http: [SocketAddr; 3],
 }
@@ -57,7 +57,7 @@ struct Site {
 #[test]
 #[ignore = "needs a release: mixed.sh"]
 fn a_failing_migration_in_a_mixed_cluster_costs_neither_the_writes_nor_the_rollback() {
-    let site = Site::new(3);
+    let site = Site::new("examples/sqlite_ledger");
     let mut old = [0, 1, 2].map(|nth| site.start_old(nth));
     site.post(2, "first");
 
@@ -83,16 +83,16 @@ fn a_failing_migration_in_a_mixed_cluster_costs_neither_the_writes_nor_the_rollb
 }
 
 impl Site {
-    fn new(voters: usize) -> Site {
+    fn new(program: &'static str) -> Site {
         let root = tempfile::tempdir().unwrap();
         let certs = root.path().join("certs");
-        let output = Old.run(PROGRAM, &["cluster", "certs", "init", "--dir", text(&certs)]);
+        let output = Old.run(program, &["cluster", "certs", "init", "--dir", text(&certs)]);
         assert!(output.status.success(), "{}", shown(&output));
         fs::create_dir(root.path().join("logs")).unwrap();
 
         let addresses = || [(); 3].map(|()| free_address());
         let runtime = Runtime::new().unwrap();
-        Site { runtime, root, voters, raft: addresses(), http: addresses() }
+        Site { runtime, root, program, raft: addresses(), http: addresses() }
     }
 
     fn path(&self, name: &str) -> String {
@@ -100,13 +100,13 @@ impl Site {
     }
 
     fn flags(&self, nth: usize) -> Vec<(&'static str, String)> {
-        let hosts = Vec::from_iter(self.raft[..self.voters].iter().map(SocketAddr::to_string));
+        let hosts = Vec::from_iter(self.raft.iter().map(SocketAddr::to_string));
         vec![
             ("name", format!("n{nth}")),
             ("data-dir", self.path(&format!("data{nth}"))),
             ("advertise", "127.0.0.1".into()),
             ("raft-listen", self.raft[nth].to_string()),
-            ("bootstrap-expect", self.voters.to_string()),
+            ("bootstrap-expect", hosts.len().to_string()),
             ("discovery-host", hosts.join(",")),
             ("max-round-trip", BUSY_ROUND_TRIP.into()),
             ("stop-wait", "1s".into()),
@@ -122,14 +122,19 @@ impl Site {
         let mut line = vec!["serve".to_owned()];
         line.extend(flags.map(|(name, value)| format!("--{name}={value}")));
 
-        let mut process = Old.process(PROGRAM, line, self.path(&format!("logs/{nth}")).into(), 0);
+        let mut process =
+            Old.process(self.program, line, self.path(&format!("logs/{nth}")).into(), 0);
         process.start();
         process
     }
 
-    fn start_next(&self, nth: usize) -> Result<Upgraded, Error> {
+    fn settings(&self, nth: usize) -> Settings {
         let flags = self.flags(nth).into_iter();
-        let settings = flags.fold(Settings::default(), |all, (name, value)| all.set(name, value));
+        flags.fold(Settings::default(), |all, (name, value)| all.set(name, value))
+    }
+
+    fn start_next(&self, nth: usize) -> Result<Upgraded, Error> {
+        let settings = self.settings(nth);
         let db = self.path(&format!("{nth}.db"));
         let operator = Operator::new("ledger");
         let starting = operator.start(settings, |node| Store::<NextLedger>::start(node, db));
@@ -140,13 +145,14 @@ impl Site {
         self.runtime.block_on(Box::pin(member.stop())).unwrap();
     }
 
-    /// Posts an amount of 5 at a member that runs the release.
-    fn post(&self, nth: usize, reference: &str) {
+    /// Posts an amount of 5 at a member that runs the release, and returns the reply.
+    fn post(&self, nth: usize, reference: &str) -> String {
         let url = format!("http://{}/postings", self.http[nth]);
         let posting = json!({ "reference": reference, "account": "cash", "amount": 5 });
         let send = || request::send(None, |client| client.post(&url).json(&posting));
         let (status, reply) = eventually("the ledger takes a write", send);
         assert_eq!(status, 200, "{reply}");
+        reply
     }
 
     fn balance(&self, nth: usize) -> String {

@@ -30,6 +30,12 @@ pub(crate) fn run(seed: u64, pause: Duration) {
     let hosts = service.shuffled();
     roll(&mut service, &hosts, Build::Present);
     with_retry(&mut service, |service| _ = faults::kill(service, &NODES));
+    if is_on_sqlite() {
+        // A member whose rows differed from the others' would be fenced by this.
+        wait_until("all members have the same rows", PATIENCE, || {
+            service.order(hosts[0], "compare", &[Whole])
+        });
+    }
     service.finish();
 }
 
