@@ -141,7 +141,8 @@ pub struct Config {
     /// - Their stored replies fill half of `keep_reply_bytes`.
     ///
     /// Both wait for 50,000 entries if a snapshot would end the rollback to an older version of the
-    /// state machine.
+    /// state machine. A store can
+    /// [turn all this off](crate::state_machine::OnDiskStateMachine::paces_snapshots).
     pub snapshot_after_entries: u64,
     /// Size of commands, including their envelopes, after which a snapshot is written, in bytes;
     /// default 64 MiB. Each entry counts for at least 64 bytes.
