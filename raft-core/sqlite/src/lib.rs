@@ -53,6 +53,7 @@ mod deferred;
 mod disks;
 mod error;
 mod file;
+mod free_pages;
 mod gate;
 mod guards;
 mod history;

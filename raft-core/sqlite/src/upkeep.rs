@@ -1,4 +1,5 @@
 //! The thread that runs checkpoints, keeps the WAL bounded, and shrinks it when the node is idle.
+//! It also shrinks the database when its disk needs the room.
 //!
 //! Checkpoints run beside the commands. But under a steady load none of them ends at a moment when
 //! SQLite could begin the WAL anew. So above a limit, the thread holds back new reads, waits for
@@ -24,9 +25,10 @@ use tokio::sync::watch;
 use crate::disks::Spaces;
 use crate::error::Error;
 use crate::file::File;
+use crate::gate::Closed;
 use crate::progress::Progress;
 use crate::shared::Shared;
-use crate::{checkpoint, schema};
+use crate::{checkpoint, free_pages, schema};
 
 /// Name of the task in `status` and in the metrics.
 const TASK: &str = "sqlite-wal";
@@ -68,6 +70,8 @@ struct Keeper {
     position: Position,
     commanded_at: Instant,
     slow_look_at: Instant,
+    /// Whether the last look has given free pages back, so that the next should go on.
+    is_giving_back: bool,
     /// Number of attempts that have failed in a row, and the size of the WAL at the last.
     failures: u32,
     failed_bytes: u64,
@@ -89,6 +93,7 @@ impl Upkeep {
             position: Position::default(),
             commanded_at: Instant::now(),
             slow_look_at: Instant::now(),
+            is_giving_back: false,
             failures: 0,
             failed_bytes: 0,
         };
@@ -140,17 +145,52 @@ impl Keeper {
         }
         let spaces = self.shared.disks.measure(has_changed.then_some(&self.db))?;
 
-        if self.slow_look_at.elapsed() >= SLOW_PAUSE {
-            self.slow_look_at = Instant::now();
-            self.watch_temporary_files(spaces);
+        let is_slow_look = self.slow_look_at.elapsed() >= SLOW_PAUSE;
+        if mem::take(&mut self.is_giving_back) || is_slow_look {
+            self.is_giving_back = self.give_back(spaces)?;
+            // The pages that were given back must not count twice.
             let free =
                 "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size";
             self.shared.disk.set_reusable_bytes(schema::number(&self.db, free)?.cast_unsigned());
+        }
+
+        if is_slow_look {
+            self.slow_look_at = Instant::now();
+            self.watch_temporary_files(spaces);
             if self.commanded_at.elapsed() >= IDLE {
                 self.shrink()?;
             }
         }
         Ok(())
+    }
+
+    /// Cuts some free pages off the database, if its disk needs them. Returns whether it has.
+    fn give_back(&self, spaces: Option<Spaces>) -> Result<bool> {
+        let Some(spaces) = spaces else { return Ok(false) };
+        let Some(pages) = free_pages::due(&self.db, spaces.store)? else { return Ok(false) };
+        if self.shared.gate.has_snapshot() {
+            return Ok(false);
+        }
+        let Some(closed) = self.close_gate(PATIENCE) else { return Ok(false) };
+
+        // While a reader keeps the WAL, a step would only take room.
+        let writer = self.shared.writer();
+        if !checkpoint::truncate(&writer.db, Duration::ZERO)? {
+            return Ok(false);
+        }
+        free_pages::give_back(&writer.db, pages)?;
+        let is_cut = checkpoint::truncate(&writer.db, Duration::ZERO)?;
+        drop((writer, closed));
+
+        self.shared.disks.measure(Some(&self.db))?;
+        Ok(is_cut)
+    }
+
+    /// Holds back new reads, and waits for the open ones. Returns `None` if those take too long.
+    fn close_gate(&self, patience: Duration) -> Option<Closed<'_>> {
+        let closed = self.shared.gate.close(patience)?;
+        let goes_on = || self.stop.try_recv() == Err(TryRecvError::Empty);
+        closed.drain(PAUSE, goes_on).then_some(closed)
     }
 
     /// The node itself watches the disk of the database.
@@ -197,10 +237,7 @@ impl Keeper {
     /// if a read has prevented that.
     fn restart(&mut self, limit: u64) -> Result<bool> {
         let patience = PATIENCE.saturating_mul(2_u32.saturating_pow(self.failures));
-        let Some(closed) = self.shared.gate.close(patience) else { return Ok(false) };
-        if !closed.drain(PAUSE, || self.stop.try_recv() == Err(TryRecvError::Empty)) {
-            return Ok(false);
-        }
+        let Some(closed) = self.close_gate(patience) else { return Ok(false) };
 
         // What the reads have kept in the WAL is copied before commands have to wait.
         checkpoint::run_beside_writes(&self.db)?;
@@ -209,9 +246,12 @@ impl Keeper {
         if self.shared.gate.has_snapshot() {
             return Ok(true);
         }
+        let is_restarted = checkpoint::restart(&writer.db, limit, PATIENCE);
+        drop(closed);
+
         // The file keeps its size until the next commit, so the next look must wait for that.
         self.commits = writer.state.commits;
-        checkpoint::restart(&writer.db, limit, PATIENCE)
+        is_restarted
     }
 
     /// Reads that begin once all is copied do not use the WAL, so no read has to wait for this.

@@ -23,7 +23,7 @@ use crate::machine::{Definition, Migration, new_seed};
 use crate::raw::HeapCap;
 use crate::state::{self, State};
 use crate::terms::Occasion;
-use crate::{additions, checkpoint, schema, statistics, system, vetting};
+use crate::{additions, checkpoint, free_pages, schema, statistics, system, vetting};
 
 /// Memory for a batch that has met "full", and is repeated without the disk to learn the cause. An
 /// exhausted sequence fails long before that, and a full disk must not become a full memory.
@@ -92,6 +92,9 @@ impl Writer {
             return Err(Error::Unreplicated);
         }
         system::close_to_others(&file.path);
+        if is_new {
+            free_pages::enable(&db)?;
+        }
 
         // Without a WAL, snapshots and readers would block `apply`.
         if schema::texts(&db, "PRAGMA journal_mode = WAL", [])? != ["wal"] {

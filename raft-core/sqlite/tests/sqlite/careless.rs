@@ -87,7 +87,12 @@ fn the_advised_deletion_gets_a_cluster_out_of_its_low_disks() {
     let refusal = site.send(1, "DELETE FROM events WHERE id % 7");
     let (_, parts) = refusal.split_once("changes no row: ").unwrap_or_else(|| panic!("{refusal}"));
     wait_until("all is deleted", PATIENCE, || site.send(1, parts) == "0");
+    // Neither the log nor a snapshot could use free pages within the file.
+    wait_until("the file has shrunk", PATIENCE, || site.free_bytes() > 2 * MARK_BYTES);
     wait_until("writes go on", PATIENCE, || site.send(2, GROW) == "900");
+    for nth in 0..3 {
+        assert_eq!(site.send(nth, "check"), "well");
+    }
 }
 
 fn run_seeds(test: &str, usual_count: u64) {

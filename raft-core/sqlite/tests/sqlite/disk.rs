@@ -207,3 +207,17 @@ fn a_node_does_not_start_without_temporary_files() {
     test.arg(this_test_program().get_program()).arg(NAME).env("LACKS_TEMPORARY_FILES", "1");
     assert_one_passes(test);
 }
+
+service!(
+    Journaled,
+    &[""],
+    fn connect(db: &mut Connection) -> rusqlite::Result<()> {
+        query(db, "PRAGMA journal_mode = WAL").map(drop)
+    }
+);
+
+#[test]
+fn a_new_file_can_shrink_although_connect_has_written_to_it() {
+    let member = Member::<Journaled>::within(&std::env::temp_dir());
+    assert_eq!(query(&member.outside(), "PRAGMA auto_vacuum").unwrap(), "2");
+}
