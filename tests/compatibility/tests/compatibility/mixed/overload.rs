@@ -82,11 +82,16 @@ fn an_overloaded_leader_refuses_a_release_for_certain_and_keys_pass_in_both_dire
 
 /// Lets member 2 miss a write, so that only member 3 can win the election between the two.
 fn hand_to_member_3(members: &mut Members) {
+    // While an attempt waits for a quorum, the next one is refused for overload.
+    let add = |members: &mut Members, id| {
+        eventually("a write", || (members.instruct_once(id, "add 1") == "ok").then_some(()));
+    };
+
     members.processes[1].kill();
-    members.ask("1 add 1");
+    add(members, 1);
     members.processes[0].kill();
     members.processes[1].start();
-    members.ask("2 add 1");
+    add(members, 2);
     members.processes[0].start();
     members.ask("1 read");
 }
