@@ -74,8 +74,20 @@ impl File {
 
     /// Opens a node's database for queries. With the flag for reading alone, the last connection
     /// to close would leave its WAL behind.
+    #[allow(unused_mut, reason = "newer versions of rusqlite need it")]
     pub(crate) fn reader(&self) -> rusqlite::Result<Connection> {
-        let db = self.open()?;
+        let mut db = self.open_bare(OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+        // If `connect` set this, each new reader would wait for the writer's lock.
+        let _ = db.authorizer(Some(|asked: AuthContext<'_>| match asked.action {
+            AuthAction::Pragma { pragma_name, pragma_value: Some(_) }
+                if pragma_name.eq_ignore_ascii_case("auto_vacuum") =>
+            {
+                Authorization::Ignore
+            }
+            _ => Authorization::Allow,
+        }));
+
+        let db = self.prepared(db)?;
         db.execute_batch("PRAGMA query_only = ON")?;
         // Only some versions of rusqlite return a result.
         let _ = db.set_limit(Limit::SQLITE_LIMIT_LIKE_PATTERN_LENGTH, READ_PATTERN_BYTES);

@@ -1,10 +1,14 @@
 //! Gives the pages of deleted rows back to a disk that needs them. SQLite would reuse them itself,
 //! but Raft's log and the next snapshot cannot.
 
-use raft_core::internal::DiskSpace;
-use rusqlite::{Connection, Result};
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
 
-use crate::{disks, schema};
+use rusqlite::TransactionBehavior::Immediate;
+use rusqlite::{Connection, Result, Transaction};
+
+use crate::disks::{self, Disks};
+use crate::schema;
 
 /// What `PRAGMA auto_vacuum` returns for a file that cannot shrink in place.
 const NO_AUTO_VACUUM: i64 = 0;
@@ -12,8 +16,15 @@ const NO_AUTO_VACUUM: i64 = 0;
 /// Size of the free pages below which a step is not worth its syncs.
 const WORTHWHILE_BYTES: u64 = 1 << 20;
 
-/// Size of the pages that one step gives back at most. Commands wait for it.
+/// Size of the pages that one step gives back at most.
 const STEP_BYTES: u64 = 4 << 20;
+
+/// Time after which a step ends, because commands and reads wait for it. SQLite searches the list
+/// of the free pages for each one, so a long list makes them slow.
+const STEP_TIME: Duration = Duration::from_millis(50);
+
+/// Number of pages between two looks at the clock.
+const STRIDE: i64 = 8;
 
 /// A step takes at most this part of the free space, because each page that it moves puts several
 /// into the WAL.
@@ -35,13 +46,14 @@ pub(crate) fn enable(db: &Connection) -> Result<()> {
     Ok(())
 }
 
-/// Returns the number of pages that the next step should give back. That is none while the disk
-/// has ample room for a snapshot.
-pub(crate) fn due(db: &Connection, space: DiskSpace) -> Result<Option<u64>> {
-    let used_bytes = disks::used_bytes(db)?;
-    let unused_bytes = disks::database_bytes(db)?.saturating_sub(used_bytes);
-    let has_room = space.free_bytes >= used_bytes.saturating_add(2 * space.mark_bytes);
-    if has_room || unused_bytes < WORTHWHILE_BYTES || !can_shrink(db)? {
+/// Returns the number of pages that the next step should give back. That is none while the disk is
+/// well above its mark, and has room for a snapshot.
+pub(crate) fn due(db: &Connection, disks: &Disks) -> Result<Option<u64>> {
+    let (Some(link), Some(spaces)) = (disks.link.get(), disks.spaces()) else { return Ok(None) };
+    let space = spaces.store;
+    let is_tight =
+        space.free_bytes / 2 < space.mark_bytes || link.lacks_snapshot_room.load(Relaxed);
+    if !is_tight || bytes(db)? < WORTHWHILE_BYTES || !can_shrink(db)? {
         return Ok(None);
     }
 
@@ -49,9 +61,22 @@ pub(crate) fn due(db: &Connection, space: DiskSpace) -> Result<Option<u64>> {
     Ok((pages > 0).then_some(pages))
 }
 
-/// Moves that many pages away from the end of the file. The next complete checkpoint cuts it.
+/// Moves about that many pages away from the end of the file. The next complete checkpoint cuts it.
 pub(crate) fn give_back(writer: &Connection, pages: u64) -> Result<()> {
-    writer.pragma(None, "incremental_vacuum", pages.cast_signed(), |_| Ok(()))
+    let began = Instant::now();
+    let db = Transaction::new_unchecked(writer, Immediate)?;
+    for _ in 0..pages.div_ceil(STRIDE.cast_unsigned()) {
+        db.pragma(None, "incremental_vacuum", STRIDE, |_| Ok(()))?;
+        if began.elapsed() >= STEP_TIME {
+            break;
+        }
+    }
+    db.commit()
+}
+
+/// Returns the size of the free pages.
+pub(crate) fn bytes(db: &Connection) -> Result<u64> {
+    Ok(schema::number(db, "PRAGMA freelist_count")?.cast_unsigned() * disks::page_bytes(db)?)
 }
 
 fn can_shrink(db: &Connection) -> Result<bool> {

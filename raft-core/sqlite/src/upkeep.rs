@@ -28,7 +28,7 @@ use crate::file::File;
 use crate::gate::Closed;
 use crate::progress::Progress;
 use crate::shared::Shared;
-use crate::{checkpoint, free_pages, schema};
+use crate::{checkpoint, free_pages};
 
 /// Name of the task in `status` and in the metrics.
 const TASK: &str = "sqlite-wal";
@@ -70,8 +70,9 @@ struct Keeper {
     position: Position,
     commanded_at: Instant,
     slow_look_at: Instant,
-    /// Whether the last look has given free pages back, so that the next should go on.
-    is_giving_back: bool,
+    /// When the free pages are next looked at, and how many steps in a row a read has blocked.
+    free_pages_at: Instant,
+    blocked_steps: u32,
     /// Number of attempts that have failed in a row, and the size of the WAL at the last.
     failures: u32,
     failed_bytes: u64,
@@ -93,7 +94,8 @@ impl Upkeep {
             position: Position::default(),
             commanded_at: Instant::now(),
             slow_look_at: Instant::now(),
-            is_giving_back: false,
+            free_pages_at: Instant::now(),
+            blocked_steps: 0,
             failures: 0,
             failed_bytes: 0,
         };
@@ -145,16 +147,14 @@ impl Keeper {
         }
         let spaces = self.shared.disks.measure(has_changed.then_some(&self.db))?;
 
-        let is_slow_look = self.slow_look_at.elapsed() >= SLOW_PAUSE;
-        if mem::take(&mut self.is_giving_back) || is_slow_look {
-            self.is_giving_back = self.give_back(spaces)?;
-            // The pages that were given back must not count twice.
-            let free =
-                "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size";
-            self.shared.disk.set_reusable_bytes(schema::number(&self.db, free)?.cast_unsigned());
+        if self.free_pages_at <= Instant::now() {
+            // This pause also holds after an error.
+            self.free_pages_at = Instant::now() + SLOW_PAUSE;
+            self.give_back()?;
+            self.shared.disk.set_reusable_bytes(free_pages::bytes(&self.db)?);
         }
 
-        if is_slow_look {
+        if self.slow_look_at.elapsed() >= SLOW_PAUSE {
             self.slow_look_at = Instant::now();
             self.watch_temporary_files(spaces);
             if self.commanded_at.elapsed() >= IDLE {
@@ -164,14 +164,39 @@ impl Keeper {
         Ok(())
     }
 
-    /// Cuts some free pages off the database, if its disk needs them. Returns whether it has.
-    fn give_back(&self, spaces: Option<Spaces>) -> Result<bool> {
-        let Some(spaces) = spaces else { return Ok(false) };
-        let Some(pages) = free_pages::due(&self.db, spaces.store)? else { return Ok(false) };
+    /// Cuts some free pages off the database, if its disk needs them, and plans the next step.
+    fn give_back(&mut self) -> Result<()> {
         if self.shared.gate.has_snapshot() {
-            return Ok(false);
+            return Ok(());
         }
-        let Some(closed) = self.close_gate(PATIENCE) else { return Ok(false) };
+
+        let began = Instant::now();
+        match free_pages::due(&self.db, &self.shared.disks)? {
+            None => self.blocked_steps = 0,
+            Some(pages) if self.cut(pages)? => {
+                // Commands and reads keep at least half of the time.
+                self.free_pages_at = Instant::now() + began.elapsed();
+                self.blocked_steps = 0;
+            }
+            Some(_) => {
+                self.blocked_steps += 1;
+                self.free_pages_at = Instant::now() + 2 * self.step_patience();
+            }
+        }
+
+        let why = (self.blocked_steps >= REPORTED_FAILURES).then_some(
+            "the database cannot give room back to its disk, because a read stays open; end that \
+             read, which may be one of another program",
+        );
+        if self.shared.report("sqlite-free-pages", why) {
+            tracing::warn!(why, "the database cannot shrink; do as `why` says");
+        }
+        Ok(())
+    }
+
+    /// Returns `false` if a read keeps the file from shrinking.
+    fn cut(&self, pages: u64) -> Result<bool> {
+        let Some(_closed) = self.close_gate(self.step_patience()) else { return Ok(false) };
 
         // While a reader keeps the WAL, a step would only take room.
         let writer = self.shared.writer();
@@ -180,10 +205,14 @@ impl Keeper {
         }
         free_pages::give_back(&writer.db, pages)?;
         let is_cut = checkpoint::truncate(&writer.db, Duration::ZERO)?;
-        drop((writer, closed));
 
-        self.shared.disks.measure(Some(&self.db))?;
+        self.shared.disks.measure(Some(&writer.db))?;
         Ok(is_cut)
+    }
+
+    /// Doubles with each blocked step, up to half a minute.
+    fn step_patience(&self) -> Duration {
+        PATIENCE * (1 << self.blocked_steps.min(5))
     }
 
     /// Holds back new reads, and waits for the open ones. Returns `None` if those take too long.

@@ -53,6 +53,8 @@ pub struct StoreLink {
     /// Number of its last migration, for which typed proposals wait.
     pub migrations: OnceLock<watch::Receiver<u32>>,
     room: Mutex<Option<Room>>,
+    /// Whether the next snapshot waits for disk space, or is expected not to fit.
+    pub lacks_snapshot_room: AtomicBool,
     /// Whether the node is about to stop, after which it may come back with another build.
     pub(crate) is_leaving: AtomicBool,
     /// Index of the last entry after which the members should compare their rows.
@@ -73,6 +75,7 @@ impl StoreLink {
             wal_bytes: Gauge::default(),
             migrations: OnceLock::new(),
             room: Mutex::default(),
+            lacks_snapshot_room: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
             doubted: watch::Sender::new(0),
             mark_of: Box::new(mark_of),

@@ -1,6 +1,7 @@
 //! Says beforehand that the next snapshot will not fit on the disk, and how much room it needs.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use raft_core_base::log::LogStore;
 
@@ -23,7 +24,12 @@ pub(super) async fn report(engine: &Engine, log: &Arc<dyn LogStore>, marks: Wate
     let lacking = if space.total_bytes > 0 { needed.saturating_sub(space.free_bytes) } else { 0 };
     observer.metrics.snapshot_lacking_bytes.set(lacking);
 
-    let state = match engine.offers().is_delayed() {
+    let is_delayed = engine.offers().is_delayed();
+    if let Some(store) = observer.store.get() {
+        store.lacks_snapshot_room.store(is_delayed || lacking > 0, Ordering::Relaxed);
+    }
+
+    let state = match is_delayed {
         true => "the next one waits for disk space, so the log grows",
         false if lacking > 0 => "the next one will probably not fit on the disk",
         false => {
