@@ -9,7 +9,7 @@ use raft_core::state_machine::OnDiskStateMachine as _;
 use raft_core_sqlite::{Error, Rejected, Store};
 use rusqlite::Connection;
 use telegraph_test_support::{
-    PATIENCE, assert_one_passes, clean_command, this_test_program, until,
+    PATIENCE, assert_one_passes, clean_command, this_test_program, until, wait_until,
 };
 
 use crate::club::Site;
@@ -212,7 +212,8 @@ service!(
     Journaled,
     &[""],
     fn connect(db: &mut Connection) -> rusqlite::Result<()> {
-        query(db, "PRAGMA journal_mode = WAL").map(drop)
+        query(db, "PRAGMA journal_mode = WAL")?;
+        db.execute_batch("PRAGMA auto_vacuum = INCREMENTAL")
     }
 );
 
@@ -220,4 +221,52 @@ service!(
 fn a_new_file_can_shrink_although_connect_has_written_to_it() {
     let member = Member::<Journaled>::within(&std::env::temp_dir());
     assert_eq!(query(&member.outside(), "PRAGMA auto_vacuum").unwrap(), "2");
+}
+
+#[test]
+fn a_reader_needs_no_lock_although_connect_sets_auto_vacuum() {
+    let mut member = Member::<Journaled>::within(&std::env::temp_dir());
+    let writer = member.outside();
+    writer.execute_batch("BEGIN IMMEDIATE").unwrap();
+
+    let reading = std::thread::spawn(move || member.store.snapshot().map(drop).is_ok());
+    wait_until("a reader has opened", PATIENCE, || reading.is_finished());
+    assert!(reading.join().unwrap());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root, to mount a small disk: .ci/run root-tests"]
+async fn a_read_that_keeps_a_file_from_shrinking_is_reported() {
+    const MIB: u64 = 1 << 20;
+    let disk = tempfile::tempdir().unwrap();
+    mount(disk.path(), "size=64m");
+    let site = Site::of(1);
+    let builder = site.builder(1).configure(|config| {
+        config.low_disk_bytes = 16 * MIB;
+        config.low_disk_percent = 50;
+    });
+    let node = Store::<Files>::start(builder, disk.path().join("db")).await.unwrap();
+    node.node().bootstrap().await.unwrap();
+    let bytes = |name| fs::metadata(disk.path().join(name)).unwrap().len();
+    let is_reported = || node.node().task_errors().is_failing("sqlite-free-pages");
+
+    for sql in ["INSERT INTO t (data) VALUES (zeroblob(11 << 20))", "DELETE FROM t"] {
+        node.propose(Command::Sql(sql.into()), PATIENCE).await.unwrap();
+        until("the row's pages are in the file", async || {
+            bytes("db") > 11 * MIB && bytes("db-wal") < MIB
+        })
+        .await;
+    }
+    let reader = Connection::open(disk.path().join("db")).unwrap();
+    reader.execute_batch("BEGIN").unwrap();
+    assert_eq!(query(&reader, "SELECT count(*) FROM t").unwrap(), "0");
+
+    // Less than twice the mark stays free.
+    fs::write(disk.path().join("ballast"), vec![1_u8; 27 << 20]).unwrap();
+    until("the read is reported", async || is_reported()).await;
+    drop(reader);
+    until("the file has shrunk", async || bytes("db") < 6 * MIB && !is_reported()).await;
+
+    node.node().shutdown().await.unwrap();
+    assert!(clean_command("umount").arg("--lazy").arg(disk.path()).status().unwrap().success());
 }
