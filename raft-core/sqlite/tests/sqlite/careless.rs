@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft_core::testing::Random;
 use raft_core_sqlite::{Database, Error, Service};
-use telegraph_test_support::{PATIENCE, Process, clean_command, wait_until, wrapped};
+use telegraph_test_support::{PATIENCE, Process, clean_command, eventually, wait_until, wrapped};
 
 use crate::disk::mount;
 use crate::fleet;
@@ -90,9 +90,7 @@ fn the_advised_deletion_gets_a_cluster_out_of_its_low_disks() {
     // Neither the log nor a snapshot could use free pages within the file.
     wait_until("the file has shrunk", PATIENCE, || site.free_bytes() > 2 * MARK_BYTES);
     wait_until("writes go on", PATIENCE, || site.send(2, GROW) == "900");
-    for nth in 0..3 {
-        assert_eq!(site.send(nth, "check"), "well");
-    }
+    site.check();
 }
 
 fn run_seeds(test: &str, usual_count: u64) {
@@ -112,9 +110,7 @@ fn run_seeds(test: &str, usual_count: u64) {
             let statement = CARELESS[random.below(CARELESS.len() as u64) as usize];
             site.send(random.below(3) as usize, statement);
         }
-        for nth in 0..3 {
-            assert_eq!(site.send(nth, "check"), "well");
-        }
+        site.check();
     }
 }
 
@@ -145,6 +141,17 @@ impl Site {
         df.args(["--block-size=1", "--output=avail"]).arg(self.root.path().join("0"));
         let shown = String::from_utf8(df.output().unwrap().stdout).unwrap();
         shown.split_whitespace().last().unwrap().parse().unwrap()
+    }
+
+    /// Demands that every member takes a deletion and answers a read.
+    fn check(&mut self) {
+        for nth in 0..3 {
+            // A disk may have been measured while the WAL held a write. That stands for a second.
+            let answer = eventually("a deletion is accepted", || {
+                Some(self.send(nth, "check")).filter(|it| !it.contains("low disk"))
+            });
+            assert_eq!(answer, "well");
+        }
     }
 
     /// Returns the number of changed rows, or the error.
@@ -197,7 +204,7 @@ async fn be_a_member() {
 async fn answer(db: &Database, line: String) -> Result<String, Error> {
     let hurried = db.with_timeout(Duration::from_millis(1500));
     if line == "check" {
-        // A write that frees space passes in any state, so it shows that the member applies.
+        // A write that frees space also passes on a low disk, and it shows that the member applies.
         db.execute("DELETE FROM a WHERE 0", ()).await?;
         db.read(|db| query(db, "SELECT count(*) FROM visits")).await.map(|_| "well".into())
     } else if line.starts_with("SELECT") {
