@@ -98,9 +98,11 @@ pub(crate) struct ScopedError {
 }
 
 impl ScopedError {
-    pub(crate) fn fail(&self, error: impl Display) {
-        self.errors.fail(self.task, error);
+    /// Returns whether the failure is [worth a log line](TaskErrors::fail).
+    pub(crate) fn fail(&self, error: impl Display) -> bool {
+        let is_news = self.errors.fail(self.task, error);
         self.has_failed.store(true, Ordering::Relaxed);
+        is_news
     }
 
     pub(crate) fn clear(&self) {

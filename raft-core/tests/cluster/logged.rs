@@ -3,7 +3,9 @@
 
 use std::io;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
+use raft_core::internal::testing::simulate_on_this_thread;
 use raft_core::testing::{Cluster as SimulatedCluster, LogKind};
 use raft_core::{Context, Event, StateMachine};
 use telegraph_test_support::{assert_one_passes, this_test_program};
@@ -160,6 +162,31 @@ async fn members_that_start_refuse_nobody_not_even_themselves() {
     cluster.insist(cluster.leader().await, "formed").await;
     let refused: Vec<_> = lines.take().into_iter().filter(|it| it.contains("refused")).collect();
     assert!(refused.is_empty(), "{refused:#?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_stays_down_does_not_fill_the_log_of_its_leader() {
+    let Ok(filter) = std::env::var(FILTER) else {
+        return run_alone("a_member_that_stays_down_does_not_fill_the_log_of_its_leader", "warn");
+    };
+    let lines = listen_to(&filter);
+    simulate_on_this_thread();
+    let plan = SimulatedCluster::of(3).log(LogKind::Simulated).configure(|_, config| {
+        config.snapshot_after_entries = 10;
+        config.keep_entries = 0;
+    });
+    let cluster = plan.start_typed::<Counter>().await;
+    let leader = cluster.leader().await;
+    cluster.crash(leader % 3 + 1).await;
+
+    // These are five minutes of simulated time.
+    for _ in 0..300 {
+        cluster.member(leader).propose(&1, cluster.timeout()).await.unwrap();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    let lines = lines.take();
+    assert!(lines.iter().any(|line| line.contains("failed to send a snapshot")), "{lines:#?}");
+    assert!(lines.len() < 20, "{} lines, such as {:?}", lines.len(), lines.last());
 }
 
 #[tokio::test]

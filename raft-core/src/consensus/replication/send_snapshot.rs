@@ -51,11 +51,14 @@ pub(crate) async fn send(
 }
 
 pub(super) fn report_failure(peer: &PeerClient, error: &dyn std::fmt::Display) {
-    tracing::warn!(
-        member = peer.id, %error,
-        "failed to send a snapshot; will retry. If this repeats, see `error` and that member's log"
-    );
-    peer.snapshot_error.fail(format!("failed to send a snapshot to member {}: {error}", peer.id));
+    let why = format!("failed to send a snapshot to member {}: {error}", peer.id);
+    if peer.snapshot_error.fail(why) {
+        tracing::warn!(
+            member = peer.id, %error,
+            "failed to send a snapshot; will retry. If `status` keeps showing this, see `error` \
+             and that member's log"
+        );
+    }
 }
 
 fn check_fence(peer: &PeerClient) -> Result<(), Unreachable<TypeConfig>> {
