@@ -181,8 +181,11 @@ impl Service {
 
     /// Waits until so many further writes are acknowledged.
     pub(super) fn await_writes(&mut self, count: u64) {
-        let wanted = self.history().writes() + count;
-        self.wait("further writes", |service| service.history().writes() >= wanted);
+        // Each has its own time, because closures on one row are slow on a busy machine.
+        let before = self.history().writes();
+        for wanted in before + 1..=before + count {
+            self.wait("a further write", |service| service.history().writes() >= wanted);
+        }
     }
 
     pub(super) fn read_all(&mut self, host: u8) -> List {
