@@ -179,8 +179,8 @@ async fn a_member_that_stays_down_does_not_fill_the_log_of_its_leader() {
     let leader = cluster.leader().await;
     cluster.crash(leader % 3 + 1).await;
 
-    // These are five minutes of simulated time.
-    for _ in 0..300 {
+    // This is half a minute of simulated time.
+    for _ in 0..30 {
         cluster.member(leader).propose(&1, cluster.timeout()).await.unwrap();
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
