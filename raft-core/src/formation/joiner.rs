@@ -354,14 +354,16 @@ impl ClusterJoiner {
         let discovery = discovery.clone();
         let (stored, found) = blocking(move || (discovery.remember_blocking(&found), found)).await;
         let errors = &self.engine.observer().task_errors;
-        errors.record("address-cache", "save the members' addresses", &stored);
-        match &stored {
-            Ok(()) => *kept = found,
-            Err(error) => tracing::warn!(
+        if let Some(error) = errors.record("address-cache", "save the members' addresses", &stored)
+        {
+            tracing::warn!(
                 %error,
                 "failed to save the members' addresses; the next start may use outdated ones, \
                  check the disk"
-            ),
+            );
+        }
+        if stored.is_ok() {
+            *kept = found;
         }
         stored.is_ok()
     }

@@ -6,6 +6,7 @@
 //! ```
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use raft_core_wire::member::NodeId;
@@ -34,6 +35,9 @@ pub(crate) struct StatedIdentity {
 pub(crate) struct KnownIncarnations {
     file: TextFile,
     known: Mutex<BTreeMap<NodeId, StatedIdentity>>,
+    /// Whether the last write has failed. A refused member calls again at once, so only the first
+    /// failure is logged.
+    has_failed: AtomicBool,
 }
 
 impl KnownIncarnations {
@@ -44,7 +48,7 @@ impl KnownIncarnations {
             let (id, stated) = parse(&line).ok_or_else(|| file.garbled())?;
             known.insert(id, stated);
         }
-        Ok(KnownIncarnations { file, known: Mutex::new(known) })
+        Ok(KnownIncarnations { file, known: Mutex::new(known), has_failed: AtomicBool::new(false) })
     }
 
     /// Returns the last known identity of a member, if any.
@@ -91,13 +95,16 @@ impl KnownIncarnations {
         grown.insert(id, stated);
         let lines: Vec<String> = grown.iter().map(|(id, stated)| line(*id, stated)).collect();
         self.file.write(&lines).map_err(|error| {
-            tracing::error!(
-                %error,
-                "failed to persist a member's incarnation; refusing that member until the disk \
-                 accepts the write, so check this node's disk"
-            );
+            if !self.has_failed.swap(true, Ordering::Relaxed) {
+                tracing::error!(
+                    %error,
+                    "failed to persist a member's incarnation; refusing that member until the disk \
+                     accepts the write, so check this node's disk"
+                );
+            }
             CallerRejected::Unremembered
         })?;
+        self.has_failed.store(false, Ordering::Relaxed);
         *known = grown;
         Ok(())
     }

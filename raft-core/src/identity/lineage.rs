@@ -6,6 +6,7 @@
 //! contradict it.
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use raft_core_wire::member::ClusterId;
@@ -31,12 +32,19 @@ pub(crate) fn read_lineage(line: &str) -> Option<ClusterId> {
 pub(crate) struct Lineage {
     identity: TextFile,
     restored: Mutex<Option<ClusterId>>,
+    /// Whether a write has failed. A refused member calls again at once, so only the first
+    /// failure is logged.
+    has_failed: AtomicBool,
 }
 
 impl Lineage {
     /// Starts with the lineage in the node's identity.
     pub(crate) fn new(files: &DataFiles, restored: Option<ClusterId>) -> Lineage {
-        Lineage { identity: files.file("identity"), restored: Mutex::new(restored) }
+        Lineage {
+            identity: files.file("identity"),
+            restored: Mutex::new(restored),
+            has_failed: AtomicBool::new(false),
+        }
     }
 
     /// Returns the lineage if the cluster was restored; `None` if it was not, as far as is known.
@@ -68,11 +76,13 @@ impl Lineage {
             None => {}
         }
         self.keep(said).map_err(|error| {
-            tracing::error!(
-                %error,
-                "failed to persist the cluster's permanent id (lineage id); refusing the peer \
-                 until the disk accepts the write, so check this node's disk"
-            );
+            if !self.has_failed.swap(true, Ordering::Relaxed) {
+                tracing::error!(
+                    %error,
+                    "failed to persist the cluster's permanent id (lineage id); refusing the peer \
+                     until the disk accepts the write, so check this node's disk"
+                );
+            }
             CallerRejected::Unremembered
         })?;
         *known = Some(said);

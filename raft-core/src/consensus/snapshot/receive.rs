@@ -36,6 +36,7 @@ use crate::storage::snapshot::file::{SNAPSHOT_VERSION, SnapshotFile};
 use crate::storage::snapshot::partial::{PartialSnapshot, is_full};
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
+use crate::telemetry::throttle::Throttle;
 
 /// Number of stall timeouts that a chunk may take. Its sender goes on while a sixteenth of it
 /// arrives in each.
@@ -57,6 +58,8 @@ pub(crate) struct Receiver {
     observer: Observer,
     /// True from the time a snapshot fails for lack of disk space until one is received.
     delayed: AtomicBool,
+    /// The leader repeats a failed transfer ten times a second.
+    warnings: Throttle,
     /// Locked while the caller or consensus uses the files.
     busy: Arc<Mutex<()>>,
 }
@@ -69,8 +72,16 @@ impl Receiver {
         stall: Duration,
         observer: Observer,
     ) -> Receiver {
-        let (delayed, busy) = (AtomicBool::default(), Arc::default());
-        Receiver { snapshots, machine, stall, wanted: Notify::new(), observer, delayed, busy }
+        Receiver {
+            snapshots,
+            machine,
+            stall,
+            wanted: Notify::new(),
+            observer,
+            delayed: AtomicBool::default(),
+            warnings: Throttle::default(),
+            busy: Arc::default(),
+        }
     }
 
     /// Releases the directory for its next owner.
@@ -233,11 +244,13 @@ impl Receiver {
     ) -> Result<T, Status> {
         let done = spawn_blocking(work).await;
         done.map_err(io::Error::other).and_then(|done| done).map_err(|error| {
-            tracing::warn!(
-                %error,
-                "a snapshot could not be received; the leader will retry. If this repeats, see \
-                 `error`, and check both nodes' disks and the network"
-            );
+            if self.warnings.passes(()) {
+                tracing::warn!(
+                    %error,
+                    "a snapshot could not be received; the leader will retry. If this repeats, see \
+                     `error`, and check both nodes' disks and the network"
+                );
+            }
             match error.kind() {
                 _ if is_full(&error) => {
                     self.observer.metrics.snapshots_without_space.one();
