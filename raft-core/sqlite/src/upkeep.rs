@@ -210,9 +210,9 @@ impl Keeper {
         Ok(is_cut)
     }
 
-    /// Doubles with each blocked step, up to half a minute.
+    /// Doubles with each blocked step, up to a time that a read with the usual timeout can wait.
     fn step_patience(&self) -> Duration {
-        PATIENCE * (1 << self.blocked_steps.min(5))
+        PATIENCE * (1 << self.blocked_steps.min(4))
     }
 
     /// Holds back new reads, and waits for the open ones. Returns `None` if those take too long.
