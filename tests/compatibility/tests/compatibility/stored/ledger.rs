@@ -123,11 +123,14 @@ fn check_postings(root: &Path, program: &str) {
     assert_eq!(ledger.post("refund", -5), Some(120));
     assert_eq!(ledger.balance("cash"), 5120);
 
-    // In a `Database`, a condition that has failed leaves the key unused.
+    // In a `Database`, a condition that has failed leaves the key unused. That holds once the
+    // cluster has recorded the upgrade of its member, for which a start does not wait.
     let retried = (program == DATABASE).then_some(4120);
-    for _ in 0..2 {
-        assert_eq!(ledger.post("too much", -1000), retried);
-    }
+    let mut retry = || ledger.post("too much", -1000);
+    let first = eventually("a retry is applied", || {
+        Some(retry()).filter(|answer| answer.is_some() || retried.is_none())
+    });
+    assert_eq!([first, retry()], [retried; 2]);
     assert!(ledger.process.terminate().success());
 }
 
