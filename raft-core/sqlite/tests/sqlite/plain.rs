@@ -122,7 +122,11 @@ fn an_import_names_everything_that_it_cannot_support() {
     for name in named.iter().chain(&["sqlite_sequence"]) {
         assert!(error.contains(&format!("\n- {name}: ")), "{name} in {error}");
     }
-    assert!(!error.contains("fine") && !error.contains("late") && !backup.exists(), "{error}");
+    // An old rusqlite quotes the index's statement, which has the name of its table.
+    for name in ["fine", "late"] {
+        assert!(!error.contains(&format!("\n- {name}: ")), "{name} in {error}");
+    }
+    assert!(!backup.exists());
 }
 
 #[test]
