@@ -123,10 +123,8 @@ fn an_import_names_everything_that_it_cannot_support() {
         assert!(error.contains(&format!("\n- {name}: ")), "{name} in {error}");
     }
     // An old rusqlite quotes the index's statement, which has the name of its table.
-    for name in ["fine", "late"] {
-        assert!(!error.contains(&format!("\n- {name}: ")), "{name} in {error}");
-    }
-    assert!(!backup.exists());
+    let rest = error.replace("CREATE INDEX mine ON late", "");
+    assert!(!rest.contains("fine") && !rest.contains("late") && !backup.exists(), "{error}");
 }
 
 #[test]
