@@ -28,6 +28,11 @@ impl Engine {
         &self.images.snapshots.forecast
     }
 
+    /// Replaces that estimate by a measurement, which encodes the whole state.
+    pub(crate) async fn measure_snapshot(&self) -> Result<(), MachineError> {
+        self.images.measure().await?
+    }
+
     /// Requests a snapshot. Returns false if consensus has stopped.
     pub(crate) async fn want_snapshot(&self) -> bool {
         self.raft.trigger().snapshot().await.is_ok()

@@ -162,6 +162,7 @@ fn watch_settings(parts: &NodeParts, reads: &Reads) -> watch::Receiver<Option<Tl
 fn watch_snapshots(engine: &Engine, tasks: &TaskSet) {
     let compacting = engine.clone();
     tasks.spawn(async move { compacting.compact().await });
+    tasks.spawn(snapshot_room::correct_estimate(engine.clone()));
     let engine = engine.clone();
     tasks.spawn(async move {
         loop {

@@ -118,6 +118,23 @@ async fn a_deletion_lets_the_waiting_snapshot_fit_and_purge_the_log() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_deletion_ends_the_warning_although_no_snapshot_is_due_and_the_disk_is_not_low() {
+    let cluster = cramped(1).await;
+    cluster.member(1).propose(&Change::Make(9 * MIB as usize), LONG).await.unwrap();
+    cluster.node(1).take_snapshot().await.unwrap();
+    let snapshot = cluster.node(1).status().snapshot;
+
+    // The warning is right, so no measurement ends it.
+    cluster.member(1).propose(&Change::Make(1), LONG).await.unwrap();
+    sleep(LONG).await;
+    assert!(warning(&cluster).contains("will probably not fit"), "{}", warning(&cluster));
+
+    cluster.member(1).propose(&Change::Clear, LONG).await.unwrap();
+    cluster.wait("the end of the warning", || warning(&cluster).is_empty()).await;
+    assert_eq!(cluster.node(1).status().snapshot, snapshot);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_snapshot_that_is_larger_than_estimated_stops_at_the_mark_and_is_not_begun_again() {
     let cluster = cramped(1).await;
     cluster.member(1).propose(&Change::Make(15 * MIB as usize), LONG).await.unwrap();

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use raft_core_base::log::LogStore;
+use tokio::time::{Instant, sleep};
 
 use crate::consensus::Engine;
 use crate::runtime::tasks::blocking;
@@ -13,6 +15,30 @@ use crate::storage::log_room::needed_for_snapshot;
 const TASK: &str = "snapshot";
 
 const MIB: u64 = 1 << 20;
+
+/// Shortest pause between two measurements.
+const PAUSE: Duration = Duration::from_secs(15);
+
+/// The pause after a long measurement is this many times as long, because that encodes the state.
+const PAUSE_FACTOR: u32 = 4;
+
+/// Measures the next snapshot again and again while it seems not to fit. Entries only raise the
+/// estimate, so the report would otherwise ask for a deletion after one was made. Runs forever.
+pub(super) async fn correct_estimate(engine: Engine) {
+    let mut pause = PAUSE;
+    loop {
+        sleep(pause).await;
+
+        let began = Instant::now();
+        if engine.observer().metrics.snapshot_lacking_bytes.get() > 0
+            && let Err(error) = engine.measure_snapshot().await
+        {
+            // The warning about the room stands, and a snapshot would report this error.
+            tracing::debug!(%error, "failed to measure the next snapshot");
+        }
+        pause = PAUSE.max(PAUSE_FACTOR * began.elapsed());
+    }
+}
 
 /// Compares the estimate of the next snapshot with the free space that was measured last.
 pub(super) async fn report(engine: &Engine, log: &Arc<dyn LogStore>, marks: WaterMarks) {

@@ -61,7 +61,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuild {
         loop {
             if self.has_room().await? || self.fits_as_measured().await? {
                 match self.build().await {
-                    Err(error) if is_full(&error) => self.measure().await?,
+                    Err(error) if is_full(&error) => self.measure_or_stop().await?,
                     built => {
                         self.offers.set_delayed(false);
                         return built;
@@ -87,26 +87,33 @@ impl SnapshotBuild {
 
     /// The estimate alone must not hold a snapshot back, because commands may have deleted data.
     async fn fits_as_measured(&self) -> io::Result<bool> {
-        self.measure().await?;
+        self.measure_or_stop().await?;
         self.has_room().await
     }
 
+    /// A state that cannot be captured stops the node, as it would in the snapshot itself.
+    async fn measure_or_stop(&self) -> io::Result<()> {
+        self.measure().await?.map_err(|error| failed(&self.fatal_error, error))
+    }
+
     /// Corrects the estimate by encoding a snapshot without writing it.
-    async fn measure(&self) -> io::Result<()> {
+    pub(crate) async fn measure(&self) -> io::Result<Result<(), MachineError>> {
         let forecast = self.snapshots.forecast.clone();
         if forecast.is_known_at(self.applied.borrow().map_or(0, |it| it.index)) {
-            return Ok(());
+            return Ok(Ok(()));
         }
 
-        let captured = self.capture().await?;
-        let (meta, body, _) = captured.map_err(|error| failed(&self.fatal_error, error))?;
+        let (meta, body, _) = match self.capture().await? {
+            Ok(captured) => captured,
+            Err(error) => return Ok(Err(error)),
+        };
         let ownership = self.snapshots.ownership.clone();
         blocking(move || {
             // An image that fails counts as far as it got, so that an attempt meets its error.
             let mut counted = Counted { bytes: 0, ownership };
             let _ = body(&mut counted);
             forecast.know(meta.last_applied.map_or(0, |it| it.index), counted.bytes);
-            Ok(())
+            Ok(Ok(()))
         })
         .await
     }
