@@ -32,6 +32,14 @@ pub fn readiness_code(is_ready: bool) -> ExitCode {
     ExitCode::from(if is_ready { 0 } else { 3 })
 }
 
+/// Formats the free space of a disk.
+pub(crate) fn free_space(bytes: u64) -> String {
+    match bytes {
+        ..1_000_000_000 => format!("{} MB", bytes / 1_000_000),
+        _ => format!("{:.1} GB", bytes as f64 / 1e9),
+    }
+}
+
 /// Prints rows in columns.
 pub fn table(rows: &[Vec<String>]) {
     let width =

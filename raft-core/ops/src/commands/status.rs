@@ -16,8 +16,8 @@ use crate::admin::overview::{behind, is_ready, problems, role, voters};
 use crate::admin::query::LocalNode;
 use crate::cli::duration;
 use crate::cli::output::{
-    check_line, line, member_as_json, print_observations, readiness_code, result, table,
-    voters_as_json,
+    check_line, free_space, line, member_as_json, print_observations, readiness_code, result,
+    table, voters_as_json,
 };
 use crate::clock::unix_ms;
 use crate::commands::particulars::Particulars;
@@ -157,7 +157,7 @@ pub fn row(cluster: &ClusterStatus, member: &Member) -> Vec<String> {
         Some(role(cluster, member).to_owned()),
         of_status(&|status| behind(cluster, status).to_string()),
         of_status(&|status| status.version.clone()),
-        of_status(&|status| format!("{:.1} GB", status.free_bytes as f64 / 1e9)),
+        of_status(&|status| free_space(status.free_bytes)),
         of_status(&|_| format!("{:+} ms", member.clock_offset_ms)),
         certificate_days(member).map(|days| format!("{days} days")),
         Some(member.service_address.clone()).filter(|address| !address.is_empty()),

@@ -11,6 +11,7 @@ use raft_core_base::memory::Memory;
 use raft_core_net::descriptors;
 
 use crate::backup::store::directory::backups_below;
+use crate::cli::output::free_space;
 use crate::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 use crate::doctor::system;
 use crate::program::Program;
@@ -69,7 +70,7 @@ fn directory(data_dir: &Path) -> Finding {
         Ok(space) => space.free_bytes,
         Err(error) => return Wrong(format!("{}: {error}", existing.display())),
     };
-    let space = format!("{}, {:.1} GB free", data_dir.display(), free as f64 / 1e9);
+    let space = format!("{}, {} free", data_dir.display(), free_space(free));
     let mut doubts = Vec::new();
     if let Some(name) = system::fleeting_file_system(&existing) {
         doubts.push(format!(

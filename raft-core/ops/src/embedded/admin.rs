@@ -113,7 +113,7 @@ impl InspectionService for Additions {
             running.await.map_err(|status| {
                 let code = status.code();
                 failure = Some(status);
-                Status::new(code, "only the operator was told why")
+                Status::new(code, "the reason is not logged, because it may quote the statements")
             })
         };
         let answer = self.replica.act(&request, "execute", "").run(recorded).await;
