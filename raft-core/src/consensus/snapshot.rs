@@ -30,7 +30,7 @@ impl Engine {
 
     /// Replaces that estimate by a measurement, which encodes the whole state.
     pub(crate) async fn measure_snapshot(&self) -> Result<(), MachineError> {
-        self.images.measure().await?
+        self.images.try_correct_estimate().await
     }
 
     /// Requests a snapshot. Returns false if consensus has stopped.

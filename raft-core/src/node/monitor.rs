@@ -29,7 +29,6 @@ use raft_core_wire::tls::Tls;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
-use crate::consensus::Engine;
 use crate::identity::hold::needed_voters;
 use crate::node::disk_at_start;
 use crate::node::monitor::address::AddressAnnouncer;
@@ -75,8 +74,7 @@ pub(crate) fn start(
     let files = storage.directory.files.clone();
     tasks.spawn(hold::run(engine.clone(), members.clone(), files, needed_voters(config)));
     tasks.spawn(fence::run(engine.clone(), storage.directory.files.clone()));
-    watch_snapshots(engine, tasks);
-    tasks.spawn(relief::run(engine.clone(), parts.machine.clone(), Arc::clone(&storage.log)));
+    watch_snapshots(parts);
     follow_upgrades(members, tasks);
     if parts.machine.typed.is_some() {
         tasks.spawn(replies::trim(engine.clone(), Arc::clone(&storage.log)));
@@ -158,11 +156,15 @@ fn watch_settings(parts: &NodeParts, reads: &Reads) -> watch::Receiver<Option<Tl
     in_force
 }
 
-/// Writes snapshots when they are due, and purges the log before them.
-fn watch_snapshots(engine: &Engine, tasks: &TaskSet) {
+/// Writes snapshots when they are due, watches their room, and purges the log before them.
+fn watch_snapshots(parts: &NodeParts) {
+    let NodeParts { config, storage, engine, machine, tasks, .. } = parts;
+    let marks = disk_at_start::marks(config);
+    tasks.spawn(snapshot_room::run(engine.clone(), Arc::clone(&storage.log), marks));
+    tasks.spawn(relief::run(engine.clone(), machine.clone(), Arc::clone(&storage.log)));
+
     let compacting = engine.clone();
     tasks.spawn(async move { compacting.compact().await });
-    tasks.spawn(snapshot_room::correct_estimate(engine.clone()));
     let engine = engine.clone();
     tasks.spawn(async move {
         loop {

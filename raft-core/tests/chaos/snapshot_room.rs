@@ -132,6 +132,14 @@ async fn a_deletion_ends_the_warning_although_no_snapshot_is_due_and_the_disk_is
     cluster.member(1).propose(&Change::Clear, LONG).await.unwrap();
     cluster.wait("the end of the warning", || warning(&cluster).is_empty()).await;
     assert_eq!(cluster.node(1).status().snapshot, snapshot);
+
+    // The estimate begins with the large snapshot again.
+    cluster.crash(1).await;
+    cluster.start(1).await;
+    for _ in 0..60 {
+        sleep(Duration::from_millis(500)).await;
+        assert_eq!(warning(&cluster), "");
+    }
 }
 
 #[tokio::test(start_paused = true)]

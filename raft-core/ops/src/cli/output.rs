@@ -35,7 +35,7 @@ pub fn readiness_code(is_ready: bool) -> ExitCode {
 /// Formats the free space of a disk.
 pub(crate) fn free_space(bytes: u64) -> String {
     match bytes {
-        ..1_000_000_000 => format!("{} MB", bytes / 1_000_000),
+        ..1_000_000_000 => format!("{} MiB", bytes >> 20),
         _ => format!("{:.1} GB", bytes as f64 / 1e9),
     }
 }

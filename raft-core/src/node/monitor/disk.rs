@@ -16,7 +16,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use crate::consensus::Engine;
 use crate::identity::high_water::HighWaterMark;
 use crate::identity::text_file::DataFiles;
-use crate::node::monitor::snapshot_room;
 use crate::runtime::tasks::{TaskSet, blocking};
 use crate::storage::disk_space::{WaterMarks, is_same_disk, must_refuse};
 use crate::storage::reserve;
@@ -90,7 +89,6 @@ impl DiskWatch {
         loop {
             looks.tick().await;
             self.look().await;
-            snapshot_room::report(&self.engine, &self.log, self.marks).await;
             self.record_high_water_mark(&mut reached).await;
             low_looks =
                 if self.observer.low_disk.is_low() { low_looks.saturating_add(1) } else { 0 };

@@ -16,38 +16,56 @@ const TASK: &str = "snapshot";
 
 const MIB: u64 = 1 << 20;
 
+/// Pause between two reports.
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Shortest pause between two measurements.
 const PAUSE: Duration = Duration::from_secs(15);
 
 /// The pause after a long measurement is this many times as long, because that encodes the state.
 const PAUSE_FACTOR: u32 = 4;
 
-/// Measures the next snapshot again and again while it seems not to fit. Entries only raise the
-/// estimate, so the report would otherwise ask for a deletion after one was made. Runs forever.
-pub(super) async fn correct_estimate(engine: Engine) {
-    let mut pause = PAUSE;
-    loop {
-        sleep(pause).await;
+/// The disk space for the next snapshot, in bytes.
+struct Room {
+    needed: u64,
+    free: u64,
+    lacking: u64,
+}
 
+/// Runs forever.
+pub(super) async fn run(engine: Engine, log: Arc<dyn LogStore>, marks: WaterMarks) {
+    let mut next_measurement = Instant::now();
+    loop {
+        sleep(LOOK_INTERVAL).await;
+        let mut room = compare(&engine, &log, marks).await;
+
+        // Entries only raise the estimate. Unless it is measured before the report, that could ask
+        // for a deletion after one was made.
         let began = Instant::now();
-        if engine.observer().metrics.snapshot_lacking_bytes.get() > 0
-            && let Err(error) = engine.measure_snapshot().await
-        {
-            // The warning about the room stands, and a snapshot would report this error.
-            tracing::debug!(%error, "failed to measure the next snapshot");
+        if room.lacking > 0 && began >= next_measurement {
+            if let Err(error) = engine.measure_snapshot().await {
+                tracing::debug!(%error, "failed to measure a snapshot, so its estimate stands");
+            }
+            next_measurement = Instant::now() + PAUSE.max(PAUSE_FACTOR * began.elapsed());
+            room = compare(&engine, &log, marks).await;
         }
-        pause = PAUSE.max(PAUSE_FACTOR * began.elapsed());
+
+        report(&engine, room);
     }
 }
 
 /// Compares the estimate of the next snapshot with the free space that was measured last.
-pub(super) async fn report(engine: &Engine, log: &Arc<dyn LogStore>, marks: WaterMarks) {
+async fn compare(engine: &Engine, log: &Arc<dyn LogStore>, marks: WaterMarks) -> Room {
     let bytes = estimate(engine, log).await;
-    let observer = engine.observer();
-    let space = observer.low_disk.space();
+    let space = engine.observer().low_disk.space();
     let needed = needed_for_snapshot(bytes, space, marks);
     // A disk that does not tell its size has never been measured.
     let lacking = if space.total_bytes > 0 { needed.saturating_sub(space.free_bytes) } else { 0 };
+    Room { needed, free: space.free_bytes, lacking }
+}
+
+fn report(engine: &Engine, Room { needed, free, lacking }: Room) {
+    let observer = engine.observer();
     observer.metrics.snapshot_lacking_bytes.set(lacking);
 
     let is_delayed = engine.offers().is_delayed();
@@ -67,7 +85,7 @@ pub(super) async fn report(engine: &Engine, log: &Arc<dyn LogStore>, marks: Wate
         "{state}: it needs about {} MiB free, and {} MiB are. Enlarge the disk or delete data \
          (\"The disk is full\" in the runbook)",
         needed.div_ceil(MIB),
-        space.free_bytes / MIB
+        free / MIB
     );
     if observer.task_errors.fail(TASK, &why) {
         tracing::warn!(why, "a snapshot lacks disk space; enlarge the disk or delete data");

@@ -61,7 +61,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuild {
         loop {
             if self.has_room().await? || self.fits_as_measured().await? {
                 match self.build().await {
-                    Err(error) if is_full(&error) => self.measure_or_stop().await?,
+                    Err(error) if is_full(&error) => self.correct_estimate().await?,
                     built => {
                         self.offers.set_delayed(false);
                         return built;
@@ -87,33 +87,48 @@ impl SnapshotBuild {
 
     /// The estimate alone must not hold a snapshot back, because commands may have deleted data.
     async fn fits_as_measured(&self) -> io::Result<bool> {
-        self.measure_or_stop().await?;
+        self.correct_estimate().await?;
         self.has_room().await
     }
 
-    /// A state that cannot be captured stops the node, as it would in the snapshot itself.
-    async fn measure_or_stop(&self) -> io::Result<()> {
-        self.measure().await?.map_err(|error| failed(&self.fatal_error, error))
-    }
-
-    /// Corrects the estimate by encoding a snapshot without writing it.
-    pub(crate) async fn measure(&self) -> io::Result<Result<(), MachineError>> {
-        let forecast = self.snapshots.forecast.clone();
-        if forecast.is_known_at(self.applied.borrow().map_or(0, |it| it.index)) {
-            return Ok(Ok(()));
+    /// Corrects the estimate before an attempt.
+    async fn correct_estimate(&self) -> io::Result<()> {
+        if self.is_measured() {
+            return Ok(());
         }
 
+        // An image that fails counts as far as it got, so that an attempt meets its error.
+        let measured = self.measure().await?.map_err(|error| failed(&self.fatal_error, error))?;
+        self.snapshots.forecast.know(measured.index, measured.bytes);
+        Ok(())
+    }
+
+    /// Corrects the estimate while no snapshot is due. No failure of it stops the node.
+    pub(crate) async fn try_correct_estimate(&self) -> Result<(), MachineError> {
+        if self.is_measured() {
+            return Ok(());
+        }
+
+        let Measured { index, bytes, written } = self.measure().await??;
+        written.map(|()| self.snapshots.forecast.know(index, bytes))
+    }
+
+    fn is_measured(&self) -> bool {
+        self.snapshots.forecast.is_known_at(self.applied.borrow().map_or(0, |it| it.index))
+    }
+
+    /// Encodes a snapshot without writing it.
+    async fn measure(&self) -> io::Result<Result<Measured, MachineError>> {
         let (meta, body, _) = match self.capture().await? {
             Ok(captured) => captured,
             Err(error) => return Ok(Err(error)),
         };
-        let ownership = self.snapshots.ownership.clone();
+
+        let index = meta.last_applied.map_or(0, |it| it.index);
+        let mut counted = Counted { bytes: 0, ownership: self.snapshots.ownership.clone() };
         blocking(move || {
-            // An image that fails counts as far as it got, so that an attempt meets its error.
-            let mut counted = Counted { bytes: 0, ownership };
-            let _ = body(&mut counted);
-            forecast.know(meta.last_applied.map_or(0, |it| it.index), counted.bytes);
-            Ok(Ok(()))
+            let written = body(&mut counted);
+            Ok(Ok(Measured { index, bytes: counted.bytes, written }))
         })
         .await
     }
@@ -212,6 +227,13 @@ impl SnapshotBuild {
 /// Lets the check of an image read it from the snapshot's file.
 fn on_file(check: Option<ImageCheck>) -> impl FnOnce(&SnapshotFile) -> Result<(), MachineError> {
     move |file| check.map_or(Ok(()), |check| file.with_image(check)?)
+}
+
+/// The size of the snapshot at an index, as far as its image could be written.
+struct Measured {
+    index: u64,
+    bytes: u64,
+    written: Result<(), MachineError>,
 }
 
 /// Counts bytes, and discards them. It fails once the node has released its directory.
